@@ -5,6 +5,7 @@ import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { isEphemeral, type Home } from '../../core/home-paths.js';
 import { isBackupId, newBackupId, type BackupId, type ClusterId } from '../../core/ids.js';
@@ -64,6 +65,11 @@ const DRAFT_SUFFIX = getDraftPath(FILE_SUFFIX);
  */
 export class Backups implements AsyncDisposable {
   readonly backupKey: BackupKey;
+  /**
+   * Whoever acts on a backup's state reads it during such a turn: requests, the purge, and the
+   * creation of a cluster from it.
+   */
+  readonly turns = new KeyedQueue<BackupId>();
   readonly #options: BackupsOptions;
   readonly #records: WatchCache<BackupRecord>;
   readonly #watermarks = new Map<BackupId, number>();

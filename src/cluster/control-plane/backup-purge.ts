@@ -37,10 +37,22 @@ export class BackupPurge {
   async freeCapacity(cluster: ClusterId): Promise<void> {
     if (this.#mayStoreBeOld()) return;
     const { backups } = this.#options;
-    const own = backups.present().filter((one) => one.cluster === cluster);
     const maxKept = LIMITS.backups_per_cluster_max - 1;
-    const needed = new Set([...(await this.#needed()), ...listPossiblyLatest(cluster, own)]);
-    for (const { id } of excess(own, maxKept, needed)) await backups.remove(id);
+    const lastCopies = await this.#listAllLastCopies();
+    const select = (): BackupRecord[] => {
+      const own = backups.present().filter((record) => record.cluster === cluster);
+      const needed = [...this.#listSources(), ...lastCopies, ...listPossiblyLatest(cluster, own)];
+      return excess(own, maxKept, new Set(needed));
+    };
+    for (const { id } of select()) await this.#removeIfSelected(id, select);
+  }
+
+  /** Selects again during the backup's turn, because a request may have kept it meanwhile. */
+  #removeIfSelected(id: BackupId, select: () => readonly BackupRecord[]): Promise<void> {
+    const { backups } = this.#options;
+    return backups.turns.run(id, async () => {
+      if (select().some((record) => record.id === id)) await backups.remove(id);
+    });
   }
 
   /**
@@ -52,17 +64,19 @@ export class BackupPurge {
     return clusters.some(({ isStoreBehind, members }) => isStoreBehind || members.some(isStarting));
   }
 
-  /**
-   * The backups that clusters are being restored from or may roll back to, and those that may hold
-   * a key that KMS's own clusters have lost.
-   */
-  async #needed(): Promise<ReadonlySet<BackupId>> {
+  /** The backups that clusters are being restored from or may roll back to. */
+  #listSources(): BackupId[] {
     const { clusters, steady } = this.#options;
-    const needed = clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
-    for (const cluster of clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
-      needed.push(...(await this.#listLastCopies(cluster)));
+    return clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
+  }
+
+  /** The backups that may hold a key that KMS's own clusters have lost. */
+  async #listAllLastCopies(): Promise<BackupId[]> {
+    const lastCopies: BackupId[] = [];
+    for (const cluster of this.#options.clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
+      lastCopies.push(...(await this.#listLastCopies(cluster)));
     }
-    return new Set(needed);
+    return lastCopies;
   }
 
   async #listLastCopies(cluster: RunningCluster): Promise<BackupId[]> {
@@ -91,18 +105,22 @@ export class BackupPurge {
       return isRenewed || !listPossiblyLatest(record.cluster, records).includes(record.id);
     });
     if (expiring.length === 0) return [];
-    const needed = await this.#needed();
+    const needed = new Set([...this.#listSources(), ...(await this.#listAllLastCopies())]);
     return expiring.filter(({ id }) => !needed.has(id));
   }
 
   async removeExpired(): Promise<void> {
     if (this.#mayStoreBeOld()) return;
     const { backups, simulated, rewound, log } = this.#options;
-    const needed = await this.#needed();
-    for (const { id } of expired(backups.all(), simulated(), this.#getRetentionDays, rewound())) {
-      if (needed.has(id)) continue;
+    const lastCopies = await this.#listAllLastCopies();
+    const select = (): BackupRecord[] => {
+      const needed = new Set([...this.#listSources(), ...lastCopies]);
+      const overdue = expired(backups.all(), simulated(), this.#getRetentionDays, rewound());
+      return overdue.filter(({ id }) => !needed.has(id));
+    };
+    for (const { id } of select()) {
       try {
-        await backups.remove(id);
+        await this.#removeIfSelected(id, select);
       } catch (error) {
         log.warn({ err: error, backup: id }, 'a backup could not be removed');
       }

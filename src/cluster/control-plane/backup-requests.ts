@@ -14,6 +14,7 @@ import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { refused } from './refusals.js';
+import { withBackup } from './source-backup.js';
 import type { SlowStep } from '../../core/tasks/required-waits.js';
 import { findChanges } from '../backups/backup-changes.js';
 
@@ -72,16 +73,18 @@ export class BackupRequests {
    * Copies a backup to another region. The copy remains until its owner deletes it.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
-  async copy(record: BackupRecord, region: string): Promise<BackupRecord> {
+  copy({ id }: BackupRecord, region: string): Promise<BackupRecord> {
     const { backups, steady, timeScale } = this.#options;
-    this.#requireState(record, 'READY');
-    if (region === record.region) throw refused(`Backup '${record.id}' is in ${region} already.`);
-    try {
-      return await backups.copy(record, region, dueAt('backup', steady(), timeScale));
-    } catch (error) {
-      if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
-      throw refused(`Backup '${record.id}' cannot be copied: ${error.message}.`, error);
-    }
+    return withBackup(backups, id, async (record) => {
+      this.#requireState(record, 'READY');
+      if (region === record.region) throw refused(`Backup '${id}' is in ${region} already.`);
+      try {
+        return await backups.copy(record, region, dueAt('backup', steady(), timeScale));
+      } catch (error) {
+        if (!isKeyspanError(error, 'KeyspanBackupRefused')) throw error;
+        throw refused(`Backup '${id}' cannot be copied: ${error.message}.`, error);
+      }
+    });
   }
 
   /**
@@ -89,16 +92,16 @@ export class BackupRequests {
    * @throws KeyspanError CloudHsmInvalidRequestException, for example if a cluster is being
    * restored from it
    */
-  async delete(record: BackupRecord): Promise<BackupRecord> {
-    const { backups, steady } = this.#options;
-    this.#requireState(record, 'READY');
-    const needing = this.#clusterNeeding(record);
-    if (needing) {
-      const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
-      throw refused(`Backup '${record.id}' cannot be deleted: ${because}.`);
-    }
-    const deleteMs = Math.floor(steady() + DELETION_GRACE_MS);
-    return await backups.change(record.id, (now) => ({ ...now, deleteMs }));
+  delete({ id }: BackupRecord): Promise<BackupRecord> {
+    return this.#change(id, (record) => {
+      this.#requireState(record, 'READY');
+      const needing = this.#clusterNeeding(record);
+      if (needing) {
+        const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
+        throw refused(`Backup '${id}' cannot be deleted: ${because}.`);
+      }
+      return { deleteMs: Math.floor(this.#options.steady() + DELETION_GRACE_MS) };
+    });
   }
 
   #clusterNeeding({ id }: BackupRecord): RunningCluster | undefined {
@@ -106,27 +109,45 @@ export class BackupRequests {
   }
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
-  async restore(record: BackupRecord): Promise<BackupRecord> {
-    this.#requireState(record, 'PENDING_DELETION');
-    return await this.#options.backups.change(record.id, (now) => ({ ...now, deleteMs: null }));
+  restore({ id }: BackupRecord): Promise<BackupRecord> {
+    return this.#change(id, (record) => {
+      this.#requireState(record, 'PENDING_DELETION');
+      return { deleteMs: null };
+    });
   }
 
   /**
    * Sets whether a backup is exempt from the retention policy.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
-  async setNeverExpires(record: BackupRecord, neverExpires: boolean): Promise<BackupRecord> {
-    this.#requireState(record, 'READY');
-    return await this.#options.backups.change(record.id, (now) => ({ ...now, neverExpires }));
+  setNeverExpires({ id }: BackupRecord, neverExpires: boolean): Promise<BackupRecord> {
+    return this.#change(id, (record) => {
+      this.#requireState(record, 'READY');
+      return { neverExpires };
+    });
   }
 
   /**
    * Sets or removes the resource policy.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
-  async setPolicy(record: BackupRecord, policy: string | null): Promise<BackupRecord> {
-    if (policy !== null) this.#requireState(record, 'READY');
-    return await this.#options.backups.change(record.id, (now) => ({ ...now, policy }));
+  setPolicy({ id }: BackupRecord, policy: string | null): Promise<BackupRecord> {
+    return this.#change(id, (record) => {
+      if (policy !== null) this.#requireState(record, 'READY');
+      return { policy };
+    });
+  }
+
+  /** @param decide checks the backup's present record, and returns the fields to replace */
+  #change(
+    id: BackupId,
+    decide: (record: BackupRecord) => Partial<BackupRecord>,
+  ): Promise<BackupRecord> {
+    const { backups } = this.#options;
+    return withBackup(backups, id, (record) => {
+      const fields = decide(record);
+      return backups.change(id, (now) => ({ ...now, ...fields }));
+    });
   }
 
   /**

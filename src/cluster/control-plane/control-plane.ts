@@ -12,6 +12,7 @@ import {
   shownState,
 } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
+import type { BackupRecord } from '../backups/backup-record.js';
 import type { Member } from '../records/member.js';
 import type { RunningCluster } from '../running-cluster.js';
 import { createCluster, type NewClusterRequest } from './create-cluster.js';
@@ -25,7 +26,7 @@ import { changeHsmType } from './migration.js';
 import { finishRollback } from './rollback.js';
 import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 import { listHsmSteps } from './hsm-steps.js';
-import { readSourceBackup } from './source-backup.js';
+import { readSourceBackup, withBackup } from './source-backup.js';
 
 /** Manages the lifecycle of clusters and HSMs for the CloudHSM API. */
 export class ControlPlane implements AsyncDisposable {
@@ -163,7 +164,12 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException */
   create(wanted: NewClusterRequest): Promise<RunningCluster> {
-    return this.#turns.run(() => createCluster(wanted, this.#options));
+    const create = (source?: BackupRecord): Promise<RunningCluster> =>
+      createCluster({ ...wanted, source }, this.#options);
+    // only once the cluster exists does it protect its backup from being deleted
+    return this.#turns.run(() =>
+      wanted.source ? withBackup(this.#options.backups, wanted.source.id, create) : create(),
+    );
   }
 
   /**

@@ -8,6 +8,7 @@ import {
 import type { TakeBackupOptions } from '../../../src/cluster/control-plane/take-backup.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { newBackupId, newHsmKeyId, type BackupId, type HsmKeyId } from '../../../src/core/ids.js';
+import { KeyedQueue } from '../../../src/core/tasks/keyed-queue.js';
 import { silentLog } from '../silent-log.js';
 import { neverRewound } from '../simulated-time.js';
 import { backupRecord } from './backup-content.js';
@@ -104,6 +105,7 @@ export class BackupScene {
 
   #fakeBackups(): object {
     return {
+      turns: new KeyedQueue(),
       present: () => this.records,
       all: () => this.records,
       getPath: (id: BackupId) => id,
