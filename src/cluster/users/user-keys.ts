@@ -173,8 +173,14 @@ interface UserKeysOptions extends KeyFinderOptions {
 
 /** Also creates, changes and deletes the keys, which only the leader may do. */
 export class UserKeys extends KeyFinder<UserKeysOptions> {
-  /** by reference, so that one session key never becomes two keys of the cluster */
-  readonly #keeps = new KeyedQueue({ waiting: LIMITS.create_concurrent_max, refusal: 'VaultBusy' });
+  /**
+   * By reference. A session key is kept by copying it, so a second copy, a change or a deletion
+   * must wait until the reference leads to that copy.
+   */
+  readonly #turns = new KeyedQueue({
+    waiting: LIMITS.keyed_queue_waiting_max,
+    refusal: 'VaultBusy',
+  });
 
   /**
    * @throws KeyspanError VaultNotDurable if fewer HSMs are active than the key-availability rule
@@ -238,7 +244,7 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
   /** Turns a session key into a persistent key of the cluster. */
   async keepSessionKey(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
-    await this.#keeps.run(reference, async () => {
+    await this.#turns.run(reference, async () => {
       await this.options.objects.keep(session, await this.resolve(session, reference, call), call);
       session.cachedIds.delete(reference);
     });
@@ -247,9 +253,11 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
   /** Deletes a key on all HSMs. */
   async delete(session: ClusterSession, reference: string, call: Call): Promise<void> {
     if (call.completion?.result) return;
-    const id = await this.resolve(session, reference, call);
-    session.cachedIds.delete(reference);
-    await this.options.objects.delete(session, id, call);
+    await this.#takeTurn(session, reference, async () => {
+      const id = await this.resolve(session, reference, call);
+      session.cachedIds.delete(reference);
+      await this.options.objects.delete(session, id, call);
+    });
   }
 
   /** Changes a key's record. */
@@ -260,8 +268,15 @@ export class UserKeys extends KeyFinder<UserKeysOptions> {
     call: Call,
   ): Promise<void> {
     if (call.completion?.result) return;
-    const id = await this.resolve(session, reference, call);
-    await this.options.objects.change(session, id, change, call);
+    await this.#takeTurn(session, reference, async () => {
+      const id = await this.resolve(session, reference, call);
+      await this.options.objects.change(session, id, change, call);
+    });
+  }
+
+  /** A login without session keys has none to keep, so its requests need not wait. */
+  #takeTurn(session: ClusterSession, reference: string, work: () => Promise<void>): Promise<void> {
+    return session.sessionKeys.holders.length > 0 ? this.#turns.run(reference, work) : work();
   }
 }
 
