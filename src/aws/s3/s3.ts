@@ -20,6 +20,7 @@ import { listUnknownFiles, References, removeOrphans } from './files/orphans.js'
 import { Sweeper } from './files/sweeper.js';
 import { BucketRecords } from './records/buckets.js';
 import { withDeadlines, type DropFiles, type RecordStore } from './records/record-store.js';
+import { RestoreGate, type HasKmsMaterial } from './records/restore-gate.js';
 import { UploadRecords } from './records/uploads.js';
 import { VersionRecords } from './records/versions.js';
 import type { S3Request, S3Response } from './request.js';
@@ -33,6 +34,7 @@ export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' |
   readonly sealer: Sealer;
   readonly kms: CallKms;
   readonly explainKms: ExplainKms;
+  readonly hasKmsMaterial: HasKmsMaterial;
   readonly identities: Identities;
   readonly directory: string;
   /** whether this home is a copy that shares the directory with its original */
@@ -60,11 +62,14 @@ export class S3 implements AsyncDisposable {
   readonly #store: RecordStore;
   readonly bucketKeys: BucketKeys;
   readonly #sweeper: Sweeper;
+  readonly #gate: RestoreGate;
 
   constructor(options: S3Options) {
     const { directory, isBusy, kms, sealer, identities, simulated, requiresTls, step } = options;
     const { isLocal, isShared, isStoreBehind, flushes, journal } = options;
-    const store = withDeadlines(journal?.observe(options.store) ?? options.store);
+    const records = withDeadlines(journal?.observe(options.store) ?? options.store);
+    this.#gate = new RestoreGate(records, options.hasKmsMaterial);
+    const { store } = this.#gate;
     const requestSweep = (): void => this.sweep();
     const place = { directory, isLocal, isShared, flushes };
     const files = new ObjectFiles({ ...place, journal, isBusy, isStoreBehind, requestSweep });
@@ -135,6 +140,11 @@ export class S3 implements AsyncDisposable {
   listUnknownFiles(): Promise<string[]> {
     const signal = AbortSignal.timeout(LIMITS.work_timeout_ms);
     return listUnknownFiles(this.#store, this.context.files, signal);
+  }
+
+  /** Lets S3's commits wait while a restore compares the records and commits the differences. */
+  holdCommits<T>(restore: () => Promise<T>): Promise<T> {
+    return this.#gate.whileClosed(restore);
   }
 
   /**

@@ -6,6 +6,7 @@ import type { Clusters } from '../../cluster/clusters.js';
 import type { Codec } from '../../aws/endpoint/codec.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import type { Kms } from '../../aws/kms/kms.js';
+import { hasStoredMaterial } from '../../aws/kms/records/stored-material.js';
 import type { S3 } from '../../aws/s3/s3.js';
 import { INTENTS_FOLDER, isEphemeral } from '../../core/home-paths.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -173,6 +174,7 @@ export class S3Service implements AsyncDisposable {
           : work();
       },
       explainKms: (question, caller) => kms.explain(question, caller),
+      hasKmsMaterial: hasStoredMaterial,
       identities: callers.directory,
       directory: this.#directory,
       isShared: () => this.#owner.isShared,

@@ -48,7 +48,7 @@ export interface InstallationSnapshotsOptions {
   readonly sealer: Sealer;
   readonly clusters: () => readonly RunningCluster[];
   readonly kms: KmsMemory;
-  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'restoreFiles'>> };
+  readonly s3: { load(): Promise<Pick<S3, 'retainFiles' | 'holdCommits' | 'restoreFiles'>> };
   readonly events: Pick<Events, 'operatorEvent'>;
   readonly guard: RestoreGuard;
 }
@@ -273,7 +273,7 @@ export class InstallationSnapshots implements AsyncDisposable {
       const commit = async (parts: readonly CommitPart[]): Promise<void> => {
         const next = saved[parts.length];
         if (!next) {
-          present = await restoreRecords(records, parts);
+          present = await s3.holdCommits(() => restoreRecords(records, parts));
           return;
         }
         // leave kmsuser alone, because KMS changes its password when it connects

@@ -150,6 +150,7 @@ describe('a snapshot', () => {
       s3: {
         load: async () => ({
           retainFiles,
+          holdCommits: (restore: () => unknown) => restore(),
           restoreFiles: (_: object, commit: () => unknown) => commit(),
         }),
       },

@@ -16,6 +16,7 @@ const ABSENT_SERVICES = {
   s3: {
     load: async () => ({
       retainFiles,
+      holdCommits: (restore: () => unknown) => restore(),
       restoreFiles: (_: object, commit: () => unknown) => commit(),
     }),
   },

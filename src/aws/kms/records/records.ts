@@ -341,7 +341,7 @@ export function decodeRecord(entry: Entry): StoredRecord {
   };
 }
 
-function decodeKey(entry: Entry): StoredKey {
+export function decodeKey(entry: Entry): StoredKey {
   const key = decodeValue(entry.value, keyRecord);
   const path = KEYSPACE.kmsKey(key.account, key.region, key.id);
   assert(path === entry.key, 'a key path matches its record');

@@ -1,11 +1,15 @@
-import type { Compare, Write } from '../../../core/commit.js';
+import type { CommitPart, Compare, Write } from '../../../core/commit.js';
 import { deadlineIn, within } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
 import { divideWrites } from '../../../store/conditional-commit.js';
 import type { Entry, Store } from '../../../store/store.js';
 import { encodeValue } from '../../../store/value.js';
+import type { Encryption } from './schemas.js';
 
-export type RecordStore = Pick<Store, 'get' | 'range' | 'commit' | 'watch'>;
+export interface RecordStore extends Pick<Store, 'get' | 'range' | 'watch'> {
+  /** @param encryption of a data key that the commit stores; `RestoreGate` checks its KMS key */
+  commit(part: CommitPart, encryption?: Encryption): Promise<number>;
+}
 
 /** Gives each call of the store a deadline, because a request that streams data can have none. */
 export function withDeadlines(store: RecordStore): RecordStore {

@@ -67,7 +67,7 @@ export class UploadRecords {
     const id = newOrderedId(Date.now());
     const own = { compares: [], writes: [put(uploadPath(target, id), record, UPLOAD_VERSION)] };
     await this.#buckets.retrying(target.bucket, (bucket) =>
-      this.#store.commit(joinParts(useBucket(bucket), own)),
+      this.#store.commit(joinParts(useBucket(bucket), own), record.encryption),
     );
     return id;
   }

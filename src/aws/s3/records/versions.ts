@@ -16,7 +16,7 @@ import {
   type DropFiles,
   type RecordStore,
 } from './record-store.js';
-import { versionSchema, type Content, type Version } from './schemas.js';
+import { versionSchema, type Content, type Encryption, type Version } from './schemas.js';
 import {
   addNullVersion,
   addVersion,
@@ -49,6 +49,13 @@ export interface ListedVersion {
 interface ChangeOptions {
   readonly modifiedAt: number;
   readonly condition?: WriteCondition | undefined;
+}
+
+interface CommitOptions {
+  /** is committed together with the change */
+  readonly other?: CommitPart | undefined;
+  /** of the data key that the change stores */
+  readonly encryption?: Encryption | undefined;
 }
 
 /** The result of a committed change. */
@@ -139,7 +146,7 @@ export class VersionRecords {
       options.condition?.(latest?.version.content);
       return this.#planAddition(bucket, { name, latest, content, modifiedAt: options.modifiedAt });
     };
-    return this.#change(target, plan, options.part);
+    return this.#change(target, plan, { other: options.part, encryption: content.encryption });
   }
 
   /** Deletes a version, or without `id` the object: by a delete marker if it has versions. */
@@ -171,13 +178,14 @@ export class VersionRecords {
     fields: Partial<Pick<Content, 'tags' | 'encryption'>>,
   ): Promise<boolean> {
     const name = toName(target);
-    const { version } = await this.#change(target, async (_, latest) => {
+    const plan: Plan = async (_, latest) => {
       const found = await this.#locate(name, known.id, latest);
       const content = found?.version.content;
       if (!found || !content || content.id !== known.content?.id) return { writes: [] };
       const subject = { ...found.version, content: { ...content, ...fields } };
       return { subject, writes: [put(found.path, subject)], read: [found] };
-    });
+    };
+    const { version } = await this.#change(target, plan, { encryption: fields.encryption });
     return version !== undefined;
   }
 
@@ -200,7 +208,11 @@ export class VersionRecords {
   }
 
   /** Changes of one key take turns, so that they do not conflict with each other. */
-  #change(target: Target, plan: Plan, other: CommitPart = joinParts()): Promise<Changed> {
+  #change(
+    target: Target,
+    plan: Plan,
+    { other = joinParts(), encryption }: CommitOptions = {},
+  ): Promise<Changed> {
     const path = latestPath(toName(target));
     const attempt = async (bucket: Bucket): Promise<Changed> => {
       const latest = await this.#get(path);
@@ -210,7 +222,7 @@ export class VersionRecords {
       const own = { compares: [unchanged(path, latest), ...older], writes };
       const { part, unused } = await this.#drop(dropped?.content);
       const whole = joinParts(useBucket(bucket), own, part, other);
-      await this.#dropFiles(unused, () => this.#store.commit(whole));
+      await this.#dropFiles(unused, () => this.#store.commit(whole, encryption));
       return { version: subject, unused };
     };
     return this.#turns.run(path, () => this.#buckets.retrying(target.bucket, attempt));
