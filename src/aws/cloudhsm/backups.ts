@@ -195,8 +195,7 @@ export const BACKUP_ACTIONS: CloudHsmActions = {
     access: on.backup(),
     run: async (parts, params, caller) => {
       const record = backupByArn(parts, params.ResourceArn, caller);
-      const Policy = requirePolicy(record);
-      await parts.backups.setPolicy(record, null);
+      const Policy = requirePolicy(await parts.backups.removePolicy(record));
       return { ResourceArn: params.ResourceArn, Policy };
     },
   }),

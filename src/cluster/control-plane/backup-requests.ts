@@ -138,6 +138,15 @@ export class BackupRequests {
     });
   }
 
+  /** @returns the record as it was before */
+  removePolicy({ id }: BackupRecord): Promise<BackupRecord> {
+    const { backups } = this.#options;
+    return withBackup(backups, id, async (record) => {
+      if (record.policy !== null) await backups.change(id, (now) => ({ ...now, policy: null }));
+      return record;
+    });
+  }
+
   /** @param decide checks the backup's present record, and returns the fields to replace */
   #change(
     id: BackupId,
