@@ -6,6 +6,7 @@ import type { ServedCluster } from '../cluster/served-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { CKF } from '../core/pkcs11.js';
+import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import { TOKEN_LABEL_BYTES } from '../protocol/hsm/partition-frames.js';
 import type { TokenStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
@@ -15,19 +16,23 @@ interface TokenActionsOptions<C extends ServedCluster = RunningCluster> {
   readonly events: Pick<Events, 'operatorEvent'>;
 }
 
+/** The operator's changes of one token take turns, by its serial number. */
+export const tokenTurns = new KeyedQueue();
+
 /** The operator's actions on the tokens of the `softhsm` profile. */
 export function tokenHandlers(options: TokenActionsOptions) {
   const { clusters, events } = options;
   return {
     TokenCreate: (params) => createToken(options, params),
     TokenList: async () => ({ tokens: listTokens(clusters()) }),
-    TokenDelete: async ({ serial }) => {
-      const partition = requireToken(findTokenCluster(clusters())?.partitions.list(), serial);
-      const status = describeToken(partition);
-      await partition.delete();
-      events.operatorEvent({ action: 'token delete', target: serial });
-      return status;
-    },
+    TokenDelete: ({ serial }) =>
+      tokenTurns.run(serial, async () => {
+        const partition = requireToken(findTokenCluster(clusters())?.partitions.list(), serial);
+        const status = describeToken(partition);
+        await partition.delete();
+        events.operatorEvent({ action: 'token delete', target: serial });
+        return status;
+      }),
   } satisfies Partial<OperatorHandlers>;
 }
 

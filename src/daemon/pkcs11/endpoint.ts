@@ -8,6 +8,7 @@ import { P11Endpoint } from '../../pkcs11/server/endpoint.js';
 import { withShownPassword } from '../../cluster/users/actions/user-change.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import { selectCluster } from '../../operator/cluster-actions.js';
+import { tokenTurns } from '../../operator/token-actions.js';
 import type { Slot } from '../../pkcs11/server/application.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { DefaultToken } from '../../protocol/keyspan/operator.js';
@@ -99,12 +100,14 @@ function tokenContentHandlers(
     TokenDefault: async ({ cluster }) => ({ token: await findDefault(cluster) }),
     TokenShow: (params) => showToken(clusters.all, params),
     TokenImport: async (params) => {
-      const imported = await importIntoToken(clusters.all, params);
+      const imported = await tokenTurns.run(params.serial, () =>
+        importIntoToken(clusters.all, params),
+      );
       events.operatorEvent({ action: 'token import', target: params.serial });
       return imported;
     },
     TokenChangePin: async (params) => {
-      const token = await changeTokenPin(clusters.all, params);
+      const token = await tokenTurns.run(params.serial, () => changeTokenPin(clusters.all, params));
       tokens.notePin(params.serial, params.newPin);
       events.operatorEvent({ action: 'token change-pin', target: params.serial });
       return token;
