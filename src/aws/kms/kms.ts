@@ -102,6 +102,8 @@ export interface KmsMemory {
   forget(): void;
   /** Makes delayed changes take effect now. */
   settle(): void;
+  /** Lets changes of aliases and grants wait while a restore compares the records and commits. */
+  holdAttachments<T>(restore: () => Promise<T>): Promise<T>;
 }
 
 /** The `door` label of seeded keys in audit records. */
@@ -329,6 +331,7 @@ export class Kms implements AsyncDisposable {
         records.settle();
         visibility.settle();
       },
+      holdAttachments: (restore) => records.holdAttachments(restore),
     };
   }
 

@@ -78,6 +78,7 @@ export class InstallationSnapshots implements AsyncDisposable {
   readonly #options: InstallationSnapshotsOptions;
   readonly #taken = new Map<string, TakenSnapshot>();
   readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
+  #restoring: TakenSnapshot | undefined;
   #mirror: Promise<StateMirror> | undefined;
 
   constructor(options: InstallationSnapshotsOptions) {
@@ -90,9 +91,19 @@ export class InstallationSnapshots implements AsyncDisposable {
 
   /** @throws KeyspanError KeyspanUsage */
   delete(id: string): void {
-    const { release } = this.#find(id);
+    const snapshot = this.#find(id);
     this.#taken.delete(id);
-    release();
+    if (snapshot !== this.#restoring) snapshot.release();
+  }
+
+  /** Keeps a snapshot's keys and files during a restore, even if it is deleted meanwhile. */
+  #retain(snapshot: TakenSnapshot): Disposable {
+    this.#restoring = snapshot;
+    const end = (): void => {
+      this.#restoring = undefined;
+      if (this.#taken.get(snapshot.id) !== snapshot) snapshot.release();
+    };
+    return { [Symbol.dispose]: end };
   }
 
   #find(id: string): TakenSnapshot {
@@ -222,6 +233,7 @@ export class InstallationSnapshots implements AsyncDisposable {
   restore(id: string): Promise<RestoredSnapshot> {
     return this.#turns.run(async () => {
       const snapshot = this.#find(id);
+      using _retained = this.#retain(snapshot);
       const { created, image, clusters } = snapshot;
       const serving = await this.#servingClusters(clusters);
       const now = await this.#readForRestore(id);
@@ -273,7 +285,10 @@ export class InstallationSnapshots implements AsyncDisposable {
       const commit = async (parts: readonly CommitPart[]): Promise<void> => {
         const next = saved[parts.length];
         if (!next) {
-          present = await s3.holdCommits(() => restoreRecords(records, parts));
+          // the commit cannot compare an object or an alias that was added after its last read
+          present = await s3.holdCommits(() =>
+            kms.holdAttachments(() => restoreRecords(records, parts)),
+          );
           return;
         }
         // leave kmsuser alone, because KMS changes its password when it connects

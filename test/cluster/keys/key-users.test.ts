@@ -146,7 +146,12 @@ describe('a snapshot', () => {
     const snapshots = new InstallationSnapshots({
       store: scene.fixture.store,
       clusters: () => [scene.cluster],
-      kms: { write: nothing, forget: nothing, settle: nothing },
+      kms: {
+        write: nothing,
+        forget: nothing,
+        settle: nothing,
+        holdAttachments: (restore: () => unknown) => restore(),
+      },
       s3: {
         load: async () => ({
           retainFiles,

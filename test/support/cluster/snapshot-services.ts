@@ -12,7 +12,12 @@ const retainFiles = async (copy: () => Promise<object>) => ({
   releaseFiles: nothing,
 });
 const ABSENT_SERVICES = {
-  kms: { write: nothing, forget: nothing, settle: nothing },
+  kms: {
+    write: nothing,
+    forget: nothing,
+    settle: nothing,
+    holdAttachments: (restore: () => unknown) => restore(),
+  },
   s3: {
     load: async () => ({
       retainFiles,

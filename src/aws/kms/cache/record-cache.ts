@@ -12,6 +12,7 @@ import {
   type KmsKeyId,
   type MaterialId,
 } from '../../../core/ids.js';
+import { ReadWriteLock } from '../../../core/tasks/read-write-lock.js';
 import { Quotas } from '../../../store/quotas.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { currentRevision } from '../../../store/revision.js';
@@ -33,6 +34,9 @@ import {
 import { inForce, recordChange } from './delayed-records.js';
 import { RecordIndex, type Cached } from './record-index.js';
 
+/** Aliases and grants depend on a key, but their commits do not rewrite its record. */
+const ATTACHMENT = /^kms\/(?:alias|grant)\//;
+
 /** One page of a sorted list. */
 export interface PageRequest {
   /** the last name of the previous page */
@@ -50,6 +54,7 @@ export class RecordCache implements AsyncDisposable {
   readonly #index: RecordIndex;
   readonly #clock: Clock;
   readonly #delay: ConsistencyDelay<Entry> | undefined;
+  readonly #attachments = new ReadWriteLock();
   readonly grants: GrantReader;
   /** called once the cache shows a change to a key store; it must not throw */
   onKeyStoreChange: (() => void) | undefined;
@@ -295,8 +300,16 @@ export class RecordCache implements AsyncDisposable {
    * @throws the errors of `Store.commit`
    */
   async change(call: Call, part: CommitPart, kept?: CompletionResult): Promise<void> {
-    const revision = await this.#store.commit(joinParts(part, completionPart(call, kept)));
+    const commit = (): Promise<number> =>
+      this.#store.commit(joinParts(part, completionPart(call, kept)));
+    const isAttachment = part.writes.some(({ key }) => ATTACHMENT.test(key));
+    const revision = await (isAttachment ? this.#attachments.shared(commit) : commit());
     await this.waitFor(revision, call.deadline);
+  }
+
+  /** Lets changes of aliases and grants wait while `work` runs. */
+  holdAttachments<T>(work: () => Promise<T>): Promise<T> {
+    return this.#attachments.exclusive(work);
   }
 
   /** Makes delayed changes to policies and aliases take effect now. */
