@@ -23,9 +23,13 @@ export interface FaultControl {
 
 const addRequest = object({ Hsm: text({ max: 64 }), Rule: faultRule });
 const applicationRequest = object({ Rule: applicationRule });
-const ACTIONS: ReadonlySet<string> = new Set(['AddFault', 'ListFaults', 'ClearFaults']);
+export const FAULT_ACTIONS: ReadonlySet<string> = new Set([
+  'AddFault',
+  'ListFaults',
+  'ClearFaults',
+]);
 
-export const isFaultAction = (action: string): boolean => ACTIONS.has(action);
+export const isFaultAction = (action: string): boolean => FAULT_ACTIONS.has(action);
 
 const NEEDS_FLAG = 'Fault injection over WebSocket needs --faults. Run `keyspan restart --faults`.';
 const NEEDS_ONE_MACHINE =

@@ -1,6 +1,8 @@
+import { hash } from 'node:crypto';
 import { callOperator } from '../../../src/installation/operator-client.js';
-import { awsRequest } from '../aws/aws-request.js';
-import { query, QueryError, type QueryAnswer, type QueryParams } from '../aws/query-client.js';
+import { awsRequest, wire } from '../aws/aws-request.js';
+import { query, QueryAnswer, QueryError, type QueryParams } from '../aws/query-client.js';
+import { signedHeaders } from '../aws/sigv4-signer.js';
 import type { DaemonFixture } from '../daemon/daemon-fixture.js';
 
 /** An answer in JSON. */
@@ -41,9 +43,37 @@ export class Endpoints {
     return this.#send(`TrentService.${action}`, params, { service: 'kms', region });
   }
 
-  cloudhsm(action: string, params: object = {}): Promise<Answer> {
-    const scope = { service: 'cloudhsm', region: this.region };
-    return this.#send(`BaldrApiService.${action}`, params, scope);
+  cloudhsm(action: string, params: object = {}, region = this.region): Promise<Answer> {
+    return this.#send(`BaldrApiService.${action}`, params, { service: 'cloudhsm', region });
+  }
+
+  logs(action: string, params: object = {}): Promise<Answer> {
+    return this.#send(`Logs_20140328.${action}`, params, { service: 'logs', region: this.region });
+  }
+
+  ec2(action: string, params: QueryParams = {}): Promise<QueryAnswer> {
+    return query(this.#url, 'ec2', action, params);
+  }
+
+  /**
+   * @param line the method and the target, such as `GET /bucket?acl`
+   * @returns the response's body
+   */
+  async s3(line: string, body = '', extra: Record<string, string> = {}): Promise<string> {
+    const [method, path, search] = line.split(/[ ?]/);
+    const digest = body ? { 'content-md5': hash('md5', body, 'base64') } : {};
+    const request = {
+      method,
+      path,
+      query: Object.fromEntries(new URLSearchParams(search)),
+      headers: { host: new URL(this.#url).host, ...digest, ...extra },
+      body,
+    };
+    const headers = await signedHeaders(request, { service: 's3' });
+    const { text } = await wire(this.#url + line.split(' ')[1], { method, headers, body });
+    // a copy or a completion may also fail with the status 200
+    if (text.includes('<Error>')) throw new QueryError(new QueryAnswer(text).one('Code'), text);
+    return text;
   }
 
   iam(action: string, params: QueryParams = {}): Promise<QueryAnswer> {

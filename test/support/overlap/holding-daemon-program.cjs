@@ -90,7 +90,7 @@ function addPoints(prototype, method, nameCall) {
 }
 
 /** The part of a store's key that is the same in every trial. */
-const nameRecord = (key) => /^(?:(?:kms|iam|meta)\/)?[a-z-]*/.exec(key)[0];
+const nameRecord = (key) => /^(?:(?:kms|iam|meta)\/)?(?:s3|[a-z-]*)/.exec(key)[0];
 
 const nameStoreCall = (verb, key) =>
   PERIODIC_RECORDS.test(key) ? undefined : `store ${verb} ${nameRecord(key)}`;

@@ -106,10 +106,17 @@ async function connect(scene: KeyStoreScene): Promise<void> {
   if (error && !WHILE_CONNECTING.conflicts.includes(error)) throw new QueryError(error, 'refused');
 }
 
-export const CONNECT: StoreOperation = change('connect', connect, { continues: true });
-export const DISCONNECT: StoreOperation = change('disconnect', (scene) => scene.disconnect());
-export const CREATE_KEY: StoreOperation = change('CreateKey', (scene) =>
-  scene.onStore('CreateKey', scene.describeKey('new')),
+export const CONNECT: StoreOperation = change('connect', connect, {
+  actions: ['kms:ConnectCustomKeyStore'],
+  continues: true,
+});
+export const DISCONNECT: StoreOperation = change('disconnect', (scene) => scene.disconnect(), {
+  actions: ['kms:DisconnectCustomKeyStore'],
+});
+export const CREATE_KEY: StoreOperation = change(
+  'CreateKey',
+  (scene) => scene.onStore('CreateKey', scene.describeKey('new')),
+  { actions: ['kms:CreateKey'] },
 );
 export const ENCRYPT: StoreOperation = {
   ...change('Encrypt', (scene) => scene.encrypt()),
@@ -122,5 +129,5 @@ export const RENAME: StoreOperation = change(
   'rename the store',
   (scene, place) =>
     scene.onStore('UpdateCustomKeyStore', { NewCustomKeyStoreName: `name-${place}` }),
-  WHILE_CONNECTING,
+  { ...WHILE_CONNECTING, actions: ['kms:UpdateCustomKeyStore'] },
 );

@@ -22,6 +22,8 @@ export interface Operation<S> {
   readonly name: string;
   /** usually one. The other operation may take effect between two of them */
   readonly steps: readonly Step<S>[];
+  /** the product's operations that it stands for, as `product-operations.ts` names them */
+  readonly actions?: readonly string[];
   readonly isReadOnly?: true;
   /** any other operation must succeed when it runs alone, or it would test nothing */
   readonly isRefusedAlone?: true;
@@ -48,7 +50,7 @@ export interface Table<S> {
   readonly regressions?: readonly (readonly [Operation<S>, Operation<S>, point: string])[];
 }
 
-type Traits = Pick<Operation<unknown>, 'continues' | 'conflicts'>;
+export type Traits = Pick<Operation<unknown>, 'actions' | 'continues' | 'conflicts'>;
 
 /** An operation of one request, of whose result only success or the error's code matters. */
 export function change<S>(name: string, run: Step<S>, traits: Traits = {}): Operation<S> {
@@ -74,6 +76,7 @@ export function sequence<S>(...operations: readonly Operation<S>[]): Operation<S
   return {
     name: operations.map(({ name }) => name).join(', then '),
     steps: operations.flatMap(({ steps }) => steps),
+    actions: operations.flatMap(({ actions = [] }) => actions),
     conflicts: operations.flatMap(({ conflicts = [] }) => conflicts),
     ...(operations.some(({ continues }) => continues) && { continues: true }),
   };

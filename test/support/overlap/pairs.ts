@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sample } from '../sample.js';
 import type { Operation, Result, Scene, Table } from './operations.js';
 import { Oracle } from './oracle.js';
@@ -7,7 +7,7 @@ import { Trials, type Pair } from './trials.js';
 /** Errors that no request may get from a healthy cluster, not even in a serial order. */
 const INTERNAL = /Internal|ServiceFailure|^Store|^Vault|Device|DEVICE_|GENERAL_ERROR/;
 const LOGGED_ERROR = /^.*"level":[56]0.*$/gm;
-/** Without `--exhaustive`, a table runs its regressions, or else one pair at this many points. */
+/** Without `--exhaustive`, a sampled pair runs at this many points. */
 const SAMPLED_POINTS = 2;
 /** An HSM's join has many points, and each trial starts a process. */
 const PAIR_TIMEOUT_MS = 3_600_000;
@@ -64,9 +64,17 @@ async function expectSerial<S extends Scene>(
   expect(held, 'the points that were reached').toBeGreaterThanOrEqual(points.length / 2);
 }
 
-/** Tests the pairs of a table (test/README.md, "Overlapping operations"). */
-export function testPairs<S extends Scene>(findScene: () => S, table: Table<S>): void {
-  const { regressions = [] } = table;
+/** What to test of a table. */
+interface Selection<S> {
+  readonly regressions?: Table<S>['regressions'];
+  readonly pairs?: readonly Pair<S>[];
+}
+
+function testSelection<S extends Scene>(
+  findScene: () => S,
+  table: Table<S>,
+  { regressions = [], pairs = [] }: Selection<S>,
+): void {
   const knownPoints = new Map<Operation<S>, string[]>();
 
   async function testPair(pair: Pair<S>, point?: string): Promise<void> {
@@ -89,8 +97,50 @@ export function testPairs<S extends Scene>(findScene: () => S, table: Table<S>):
       test(`${first.name} | ${second.name}, at the ${point}`, () =>
         testPair([first, second], point));
     }
-    for (const pair of sample(listPairs(table), regressions.length > 0 ? 0 : 1)) {
+    for (const pair of pairs) {
       test(`${pair[0].name} | ${pair[1].name}`, () => testPair(pair), PAIR_TIMEOUT_MS);
     }
   });
+}
+
+/**
+ * Tests a table's regressions, or else a sample of its pairs (test/README.md, "Overlapping
+ * operations").
+ */
+export function testPairs<S extends Scene>(findScene: () => S, table: Table<S>): void {
+  const { regressions = [] } = table;
+  const pairs = sample(listPairs(table), regressions.length > 0 ? 0 : 1);
+  testSelection(findScene, table, { regressions, pairs });
+}
+
+/** A scene, and the tables that run in it. */
+export interface Suite<S> {
+  readonly name: string;
+  readonly open: () => Promise<S & AsyncDisposable>;
+  readonly tables: readonly Table<S>[];
+}
+
+function testSuite<S extends Scene>(
+  { name, open, tables }: Suite<S>,
+  select: (table: Table<S>) => Selection<S>,
+): void {
+  describe(name, () => {
+    let scene: S & AsyncDisposable;
+    beforeAll(async () => {
+      scene = await open();
+    });
+    afterAll(() => scene[Symbol.asyncDispose]());
+    for (const table of tables) testSelection(() => scene, table, select(table));
+  });
+}
+
+/** Tests one pair of each table, or with `--exhaustive` all pairs. */
+export function testSample<S extends Scene>(suite: Suite<S>): void {
+  testSuite(suite, (table) => ({ pairs: sample(listPairs(table), 1) }));
+}
+
+/** Tests the pairs that have found a bug. A suite without any starts no daemon. */
+export function testRegressions<S extends Scene>(suite: Suite<S>): void {
+  const tables = suite.tables.filter(({ regressions = [] }) => regressions.length > 0);
+  if (tables.length > 0) testSuite({ ...suite, tables }, ({ regressions }) => ({ regressions }));
 }

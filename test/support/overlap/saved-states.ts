@@ -61,14 +61,20 @@ interface SavingScene {
   readonly saved: SavedStates;
 }
 
-export const TAKE_SNAPSHOT: Operation<SavingScene> = change('take a snapshot', ({ saved }) =>
-  saved.takeSnapshot(),
+export const TAKE_SNAPSHOT: Operation<SavingScene> = change(
+  'take a snapshot',
+  ({ saved }) => saved.takeSnapshot(),
+  { actions: ['operator:SnapshotTake'] },
 );
 
-export const RESTORE: Operation<SavingScene> = change('restore a snapshot', ({ saved }) =>
-  saved.restoreFirstState(),
+export const RESTORE: Operation<SavingScene> = change(
+  'restore a snapshot',
+  ({ saved }) => saved.restoreFirstState(),
+  { actions: ['operator:SnapshotRestore'] },
 );
 
-export const TAKE_BACKUP: Operation<SavingScene> = change('take a backup', ({ saved }) =>
-  saved.takeBackup(),
+export const TAKE_BACKUP: Operation<SavingScene> = change(
+  'take a backup',
+  ({ saved }) => saved.takeBackup(),
+  { actions: ['operator:BackupCreate'] },
 );

@@ -43,6 +43,8 @@ export class UserScene implements Scene, AsyncDisposable {
   readonly saved: SavedStates;
   /** references of alice's keys. Using or changing `guarded` needs two approvals */
   readonly keys = { aes: '', wrapping: '', guarded: '' };
+  /** the reference of a session key of alice's, for the tables that prepare one */
+  sessionKey = '';
   /** the key `aes`, wrapped */
   wrapped = '';
   /** by service, for the tables that prepare them */

@@ -1,8 +1,5 @@
-// @module-tag long
-import { afterAll, beforeAll } from 'vitest';
-import { change, refusedAlone } from '../support/overlap/operations.js';
-import { testPairs } from '../support/overlap/pairs.js';
-import { RESTORE, TAKE_BACKUP, TAKE_SNAPSHOT } from '../support/overlap/saved-states.js';
+import { change, refusedAlone, type Table } from '../operations.js';
+import { RESTORE, TAKE_BACKUP, TAKE_SNAPSHOT } from '../saved-states.js';
 import {
   CREATE_KMS_KEY,
   CREATE_USER,
@@ -13,20 +10,14 @@ import {
   RENAME_KEY,
   WRAP,
   type UserOperation,
-} from '../support/overlap/user-operations.js';
-import { UserScene } from '../support/overlap/user-scene.js';
-
-let scene: UserScene;
-beforeAll(async () => {
-  scene = await UserScene.open();
-});
-afterAll(() => scene[Symbol.asyncDispose]());
+} from '../user-operations.js';
+import type { UserScene } from '../user-scene.js';
 
 const CAROL_GENERATES: UserOperation = change('a newer user generates a key', generateKey('carol'));
 
-testPairs(() => scene, {
+const SNAPSHOTS_AND_BACKUPS: Table<UserScene> = {
   name: 'snapshots and backups',
-  async prepare() {
+  async prepare(scene) {
     await CREATE_USER.steps[0](scene, 0);
     await scene.logIn('carol');
   },
@@ -44,12 +35,14 @@ testPairs(() => scene, {
     [CAROL_GENERATES, RESTORE, 'answer to HSM key-generate #1'],
     [TAKE_BACKUP, DELETE_BOB, 'answer to HSM user-list #1'],
   ],
-});
+};
 
-testPairs(() => scene, {
+const DELETED_KEY: Table<UserScene> = {
   name: 'a deleted key that a restore brings back',
-  async prepare() {
+  async prepare(scene) {
     await DELETE_KEY.steps[0](scene, 0);
   },
   operations: [RESTORE, ...[DELETE_KEY, RENAME_KEY, WRAP].map(refusedAlone), LIST_KEYS],
-});
+};
+
+export const SNAPSHOT_TABLES = [SNAPSHOTS_AND_BACKUPS, DELETED_KEY];
