@@ -18,6 +18,7 @@ import {
   type ObservedApplication,
   type SoftHsmView,
 } from '../observed-application.js';
+import { SlotList } from '../slot-list.js';
 import { TokenApplication, type TokenApplicationOptions } from '../softhsm/token-application.js';
 import type { Catalogs } from '../../cluster/objects/catalog.js';
 import { describeAsLibrary } from './cloudhsm/mechanism-rules.js';
@@ -122,6 +123,8 @@ export class Application implements ObservedApplication {
   readonly libraryVersion: P11CkVersion;
   /** answers the calls about slots and sessions in the `softhsm` profile */
   tokens: TokenApplication | undefined;
+  /** answers C_GetSlotList in the other profiles */
+  slotList = new SlotList();
   readonly budget = new InputBudget();
   readonly sessions = new Map<number, P11Session>();
   readonly #views = new Map<number, TokenView>();
@@ -319,6 +322,7 @@ export class Application implements ObservedApplication {
     }
     this.sessions.clear();
     this.#views.clear();
+    this.slotList = new SlotList();
     this.tokens?.end();
     this.tokens = this.#openTokens();
     for (const wake of this.waiting) wake();

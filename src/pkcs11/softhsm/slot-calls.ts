@@ -50,6 +50,7 @@ export const describeLibrary = (version: P11CkVersion): P11Values<'C_GetInfo'> =
 ];
 
 function describeToken(application: SlotContext, id: number): P11Values<'C_GetTokenInfo'> {
+  if (application.slots.isEmptied(id)) throw fail('TOKEN_NOT_PRESENT');
   const partition = application.slots.find(id);
   const { label = '', flags = FREE_FLAGS } = partition?.info ?? {};
   const utcTime = `${new Date().toISOString().slice(0, 19).replace(/\D/g, '')}00`;
@@ -88,7 +89,14 @@ async function listMechanisms(
     : all.filter(([type]) => getStockMechanisms(version).has(type));
 }
 
-async function initToken(
+/** Calls on the free slot take turns, so that a later one finds the token of an earlier one. */
+function initToken(application: SlotContext, args: P11Args<'C_InitToken'>): Promise<[]> {
+  const { slots } = application;
+  const initialize = (): Promise<[]> => initializeSlot(application, args);
+  return slots.find(args[0]) ? initialize() : slots.initializations.run(initialize);
+}
+
+async function initializeSlot(
   application: SlotContext,
   [id, soPin, label]: P11Args<'C_InitToken'>,
 ): Promise<[]> {
@@ -115,11 +123,13 @@ async function initToken(
 
 /** The calls about slots and tokens, which need no session. */
 export const SLOT_CALLS: Handlers = {
-  C_GetSlotList: ({ slots }, [, capacity]) => [listOrCount(slots.list(capacity), capacity)],
+  C_GetSlotList: ({ slots }, [, capacity]) => [slots.list(capacity)],
   C_GetSlotInfo: ({ slots, ownVersion }, [id]) => {
-    slots.find(id);
+    const isEmptied = slots.isEmptied(id);
+    if (!isEmptied) slots.find(id);
+    const flags = isEmptied ? 0 : CKF_TOKEN_PRESENT;
     const description = `Keyspan slot ID 0x${id.toString(16)}`;
-    return [description, MANUFACTURER, CKF_TOKEN_PRESENT, ownVersion, ownVersion];
+    return [description, MANUFACTURER, flags, ownVersion, ownVersion];
   },
   C_GetTokenInfo: (application, [id]) => describeToken(application, id),
   C_GetMechanismList: async (application, [id, capacity]) => {

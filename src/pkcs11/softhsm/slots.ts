@@ -1,6 +1,9 @@
 import type { Partition } from '../../cluster/partitions/partition.js';
 import type { Partitions } from '../../cluster/partitions/partitions.js';
+import { LIMITS } from '../../core/limits.js';
+import { TaskQueue } from '../../core/tasks/queue.js';
 import { fail } from '../failure.js';
+import { SlotList } from '../slot-list.js';
 
 /**
  * The slots as one application sees them. As in SoftHSM2, the free slot's id is the number of
@@ -8,7 +11,14 @@ import { fail } from '../failure.js';
  * find the token under the id derived from its serial number.
  */
 export class Slots {
+  /** the C_InitToken calls on the free slot, which is no longer free once one has succeeded */
+  readonly initializations = new TaskQueue({
+    concurrent: 1,
+    waiting: LIMITS.p11_inflight_max,
+    refusal: 'HsmBusy',
+  });
   readonly #partitions: () => Partitions | undefined;
+  readonly #list = new SlotList();
   /**
    * for the tokens that this application initialized: maps the slot id that it uses to the
    * permanent id
@@ -24,8 +34,21 @@ export class Slots {
     this.#partitions = partitions;
   }
 
-  /** @param capacity how many ids fit in the caller's buffer */
-  list(capacity: number): number[] {
+  /**
+   * Answers C_GetSlotList.
+   * @param capacity how many ids fit in the caller's buffer
+   */
+  list(capacity: number): readonly number[] | number {
+    return this.#list.answer(this.#listPresent(capacity), capacity);
+  }
+
+  /** Whether the application still has this slot in its list, although the token is deleted. */
+  isEmptied(id: number): boolean {
+    if (id === this.#free || !this.#list.includes(id)) return false;
+    return !this.#partitions()?.find(this.#initialized.get(id) ?? id);
+  }
+
+  #listPresent(capacity: number): number[] {
     const partitions = this.#partitions();
     if (!partitions) return [];
     const own = new Map([...this.#initialized].map(([id, permanent]) => [permanent, id]));

@@ -40,8 +40,8 @@ export const GENERAL_CALLS: Handlers = {
       'Keyspan PKCS #11 bridge',
       application.libraryVersion,
     ],
-  C_GetSlotList: ({ options }, [, capacity]) => [
-    listOrCount(
+  C_GetSlotList: ({ options, slotList }, [, capacity]) => [
+    slotList.answer(
       options.slots().map(({ id }) => id),
       capacity,
     ),
