@@ -65,6 +65,17 @@ describe('deleting a user', () => {
     },
   );
 
+  test('fails the new key if the name is typed in capitals', async () => {
+    const user = await scene.addUser();
+    const hold = holdAnswer(scene.cluster.members, 'key-generate');
+    const creating = refusedWith(scene.generateKey(user));
+    await hold.reached;
+    await deleteUser(scene.admin, { username: user.username.toUpperCase(), role: 'crypto-user' });
+    hold.release();
+    expect(await creating).toBe('HsmNotLoggedIn');
+    expect(await countInherited(user)).toBe(0);
+  });
+
   test('is refused by all HSMs if one of them still waits for the new key', async () => {
     const { members } = scene.cluster;
     const user = await scene.addUser();

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -62,4 +62,23 @@ test('a create does not wait for stopped HSMs', async () => {
   for (const { id } of others()) await fixture.cluster.setIntent(id, 'run');
   await allServe();
   expect(await fixture.cluster.check(true)).toMatchObject({ live, clean: true, intents: 0 });
+});
+
+test('a copy does not count if its HSM has become inactive since it answered', async () => {
+  await allServe();
+  await fixture.clean();
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const member of others()) {
+    const ask = member.ask.bind(member);
+    vi.spyOn(member, 'ask').mockImplementation(async (...request) => {
+      const answer = await ask(...request);
+      if (request[0] !== 'insert') return answer;
+      vi.spyOn(member, 'channel', 'get').mockReturnValue(undefined);
+      vi.spyOn(member.supervisor, 'isExpected', 'get').mockReturnValue(false);
+      return answer;
+    });
+  }
+  await expect(create()).rejects.toMatchObject({ code: 'VaultNotDurable' });
+  vi.restoreAllMocks();
+  await fixture.clean();
 });
