@@ -8,6 +8,7 @@ import { LIMITS } from '../../../src/core/limits.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU } from '../../../src/core/pkcs11.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
+import { holdRequest } from '../../support/cluster/held-requests.js';
 import {
   holdAnswer,
   InProcessServer,
@@ -225,6 +226,24 @@ describe.each([
     expect(await creating).toBe(isToken ? CKR.OK : CKR.USER_NOT_LOGGED_IN);
     expect(await find(again, 'new')).toHaveLength(isToken ? 1 : 0);
   });
+});
+
+test.each([
+  ['C_UnwrapKey', CKR.UNWRAPPING_KEY_HANDLE_INVALID],
+  ['C_DeriveKey', CKR.KEY_HANDLE_INVALID],
+])('%s reports a key that is destroyed meanwhile like one that was gone', async (call, code) => {
+  const { server, pin } = await prepare();
+  const application = await server.open(pin);
+  const { client, session } = application;
+  const creation = CREATIONS[call] as Creation;
+  const create = await creation.prepare(await openAnother(application), {});
+  const held = holdRequest(fixture.cluster.members, creation.operation);
+  const creating = refusal(create());
+  await held.reached;
+  for (const key of await client.find(session))
+    await client.code('C_DestroyObject', [session, key]);
+  held.release();
+  expect([await creating, await refusal(create())]).toEqual([code, code]);
 });
 
 describe.each(['C_Logout', 'C_CloseAllSessions'] as const)('%s beside a stuck call', (ending) => {

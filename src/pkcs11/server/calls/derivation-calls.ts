@@ -49,6 +49,7 @@ const DERIVE_ERRORS = {
   HsmDataInvalid: 'MECHANISM_PARAM_INVALID',
   // a part of the parameter is too long
   HsmBadFrame: 'MECHANISM_PARAM_INVALID',
+  HsmKeyNotFound: 'KEY_HANDLE_INVALID',
 } as const;
 
 export const VALUE_LENGTH: ReadonlySet<number> = new Set([CKA.VALUE_LEN]);

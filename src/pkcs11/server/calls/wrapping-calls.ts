@@ -87,6 +87,7 @@ export const WRAPPING_CALLS: Handlers = {
         ...CREATION_ERRORS,
         HsmDataInvalid: 'WRAPPED_KEY_INVALID',
         HsmBadFrame: 'MECHANISM_PARAM_INVALID',
+        HsmKeyNotFound: 'UNWRAPPING_KEY_HANDLE_INVALID',
       },
       made,
     );
