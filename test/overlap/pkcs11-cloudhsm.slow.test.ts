@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest';
+import { P11_TABLES } from '../support/overlap/p11-files.js';
 import { P11Scene } from '../support/overlap/p11-scene.js';
-import { createPinTable, ONE_KEY, ONE_PROGRAM, SEARCHES } from '../support/overlap/p11-tables.js';
 import { testPairs } from '../support/overlap/pairs.js';
 
 let scene: P11Scene;
@@ -9,5 +9,4 @@ beforeAll(async () => {
 });
 afterAll(() => scene[Symbol.asyncDispose]());
 
-for (const table of [SEARCHES, ONE_PROGRAM, ONE_KEY, createPinTable()])
-  testPairs(() => scene, table);
+for (const table of P11_TABLES.cloudhsm) testPairs(() => scene, table);

@@ -1,4 +1,6 @@
 import { CKA, CKM } from '../../../src/core/pkcs11.js';
+import type { P11Attribute } from '../../../src/protocol/p11/attributes.js';
+import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
 import { P11Client } from '../pkcs11/p11-client.js';
 import { template } from '../pkcs11/p11-fixture.js';
 import { Endpoints } from './endpoints.js';
@@ -16,6 +18,18 @@ const NEW_PINS = ['from-the-first', 'from-the-second'];
 /** two for each operation of a pair, and one to observe with */
 const SESSION_COUNT = 5;
 
+/** The template of a private AES key. */
+export const describeKey = ({ label = 'new', isToken = true }): P11Attribute[] =>
+  template({
+    [CKA.LABEL]: label,
+    [CKA.TOKEN]: isToken,
+    [CKA.PRIVATE]: true,
+    [CKA.ENCRYPT]: true,
+    [CKA.WRAP]: true,
+    [CKA.UNWRAP]: true,
+    [CKA.VALUE_LEN]: 32,
+  });
+
 /** An application with several sessions, as its threads would have them. */
 export class Program {
   readonly client: P11Client;
@@ -31,7 +45,7 @@ export class Program {
   }
 
   static async start(socket: string, sessionCount = SESSION_COUNT): Promise<Program> {
-    const client = await P11Client.connect(socket);
+    const client = await P11Client.connect(socket, { offer: P11_DIALECT });
     const [slot] = await client.slots();
     const opening = Array.from({ length: sessionCount }, () => client.open(slot));
     return new Program(client, slot, await Promise.all(opening));
@@ -39,17 +53,6 @@ export class Program {
 
   logIn(pin: string): Promise<void> {
     return this.client.login(this.sessions[0], pin);
-  }
-
-  generateKey(session: number, { label = 'new', isToken = true } = {}): Promise<number> {
-    const attributes = template({
-      [CKA.LABEL]: label,
-      [CKA.TOKEN]: isToken,
-      [CKA.PRIVATE]: true,
-      [CKA.ENCRYPT]: true,
-      [CKA.VALUE_LEN]: 32,
-    });
-    return this.client.generateKey(session, { type: CKM.AES_KEY_GEN }, attributes);
   }
 
   /** The labels of all objects that it can find. */
@@ -103,7 +106,8 @@ export class P11Scene implements Scene, AsyncDisposable {
     await (profile === 'softhsm' ? scene.#createToken() : scene.#createUser());
     const program = await scene.#startProgram(1);
     await program.logIn(scene.pin);
-    await program.generateKey(program.sessions[0], { label: 'old' });
+    const key = describeKey({ label: 'old' });
+    await program.client.generateKey(program.sessions[0], { type: CKM.AES_KEY_GEN }, key);
     await program.client.close();
     await scene.saved.saveFirstState();
     return scene;

@@ -1,45 +1,26 @@
 // The operations of PKCS #11 programs, for both profiles.
-import { CKA, CKM } from '../../../src/core/pkcs11.js';
-import { QueryError } from '../aws/query-client.js';
+import { CKA, CKM, CKU } from '../../../src/core/pkcs11.js';
 import { template } from '../pkcs11/p11-fixture.js';
+import { change, read, sequence, valueOrCode, type Place, type Table } from './operations.js';
 import {
-  change,
-  read,
-  sequence,
-  type Operation,
-  type Place,
-  type Step,
-  type Table,
-} from './operations.js';
-import type { P11Scene, Program } from './p11-scene.js';
+  call,
+  calling,
+  inProgram,
+  unlessExited,
+  type P11Operation,
+  type ProgramName,
+} from './p11-calls.js';
+import { describeKey, type P11Scene, type Program } from './p11-scene.js';
 import { RESTORE } from './saved-states.js';
 
-type P11Operation = Operation<P11Scene>;
-type ProgramName = keyof P11Scene['programs'];
-
-/** Gives the calls of a program that has exited an error code, like any other refusal. */
-async function unlessExited({ client }: Program, calls: Promise<unknown>): Promise<unknown> {
-  try {
-    return await calls;
-  } catch (error) {
-    throw client.ended ? new QueryError('exited', 'the program has exited') : error;
-  }
-}
-
-/** A call in a session that no other operation uses. */
-const inProgram =
-  (
-    name: ProgramName,
-    call: (program: Program, session: number) => Promise<unknown>,
-  ): Step<P11Scene> =>
-  ({ programs }, place) =>
-    unlessExited(programs[name], call(programs[name], programs[name].sessions[place]));
-
-const generate = (name: ProgramName, isToken = true): P11Operation =>
-  change(
-    `${name} generates a ${isToken ? 'token' : 'session'} key`,
-    inProgram(name, (program, session) => program.generateKey(session, { isToken })),
-  );
+export const generate = (who: ProgramName, isToken = true): P11Operation => ({
+  ...call(who, 'C_GenerateKey', ({ session }) => [
+    session,
+    { type: CKM.AES_KEY_GEN },
+    describeKey({ isToken }),
+  ]),
+  name: `${who} generates a ${isToken ? 'token' : 'session'} key`,
+});
 
 const count = async ({ client }: Program, session: number): Promise<number> =>
   (await client.find(session)).length;
@@ -58,18 +39,22 @@ function searchInTwoThreads(name: ProgramName): P11Operation {
   return { ...change(`two threads of ${name} search`, search, SEARCH_CONFLICTS), isReadOnly: true };
 }
 
-const SEARCH: P11Operation = read('main searches', inProgram('main', count));
-const LOG_OUT: P11Operation = change(
-  'main logs out',
-  inProgram('main', ({ client }, session) => client.logout(session)),
+const SEARCH = calling(
+  ['C_FindObjectsInit', 'C_FindObjects', 'C_FindObjectsFinal'],
+  read('main searches', inProgram('main', count)),
 );
-const LOG_IN: P11Operation = change('guest logs in', ({ programs: { guest }, pin }, place) =>
-  guest.client.login(guest.sessions[place], pin),
-);
-const FINALIZE: P11Operation = change(
-  'main finalizes',
-  inProgram('main', ({ client }) => client.call('C_Finalize', [])),
-);
+export const LOG_OUT = call('main', 'C_Logout', ({ session }) => [session]);
+const LOG_IN = call('guest', 'C_Login', ({ session, scene }) => [
+  session,
+  CKU.USER,
+  Buffer.from(scene.pin),
+]);
+export const LOG_IN_BY_NAME = call('guest', 'C_LoginUser', ({ session, scene }) => {
+  const [name, password] = scene.pin.split(':');
+  return [session, CKU.USER, Buffer.from(password), Buffer.from(name)];
+});
+const FINALIZE = call('main', 'C_Finalize', () => []);
+const CLOSE_ALL = call('main', 'C_CloseAllSessions', ({ program }) => [program.slot]);
 const SESSION_KEY = generate('main', false);
 const MAIN_SEARCHES = searchInTwoThreads('main');
 const GUEST_SEARCHES = searchInTwoThreads('guest');
@@ -101,19 +86,40 @@ export const SEARCHES: Table<P11Scene> = {
 
 export const ONE_PROGRAM: Table<P11Scene> = {
   name: 'the threads of one program',
-  operations: [
-    generate('main'),
-    SESSION_KEY,
-    LOG_OUT,
-    FINALIZE,
-    change(
-      'main closes its sessions',
-      inProgram('main', ({ client, slot }) => client.call('C_CloseAllSessions', [slot])),
-    ),
-    SEARCH,
-  ],
+  operations: [generate('main'), SESSION_KEY, LOG_OUT, FINALIZE, CLOSE_ALL, SEARCH],
   regressions: [[SESSION_KEY, LOG_OUT, 'answer to HSM key-generate #1']],
 };
+
+/** the sessions that operations have opened in this trial */
+const opened: number[] = [];
+
+export const SESSIONS: Table<P11Scene> = {
+  name: 'the sessions of one program',
+  prepare: async () => opened.splice(0),
+  observe: ({ programs: { main } }) =>
+    Promise.all(
+      [...main.sessions, ...opened].map((session) =>
+        valueOrCode(main.client.call('C_GetSessionInfo', [session]).then(([, state]) => state)),
+      ),
+    ),
+  operations: [
+    calling(
+      ['C_OpenSession'],
+      change(
+        'main calls C_OpenSession',
+        inProgram('main', async ({ client, slot }) => opened.push(await client.open(slot))),
+      ),
+    ),
+    // closes the session that the other operation uses
+    call('main', 'C_CloseSession', ({ program, place }) => [program.sessions[1 - place]]),
+  ],
+  against: [SESSION_KEY, LOG_OUT, CLOSE_ALL],
+};
+
+export const DESTROY_KEY = call('other', 'C_DestroyObject', ({ session, program }) => [
+  session,
+  program.key,
+]);
 
 const ECB = { type: CKM.AES_ECB, parameter: undefined };
 const BLOCK = Buffer.alloc(16);
@@ -121,37 +127,21 @@ const BLOCK = Buffer.alloc(16);
 export const ONE_KEY: Table<P11Scene> = {
   name: 'one key in two programs',
   operations: [
-    change(
-      'other destroys it',
-      inProgram('other', ({ client, key }, session) => client.destroy(session, key)),
-    ),
-    change('main renames it', ({ programs: { main } }, place) =>
-      main.client.setAttributes(
-        main.sessions[place],
-        main.key,
-        template({ [CKA.LABEL]: `name-${place}` }),
-      ),
-    ),
-    change(
-      'main copies it',
-      inProgram('main', ({ client, key }, session) =>
-        client.copy(session, key, template({ [CKA.TOKEN]: true })),
-      ),
-    ),
+    DESTROY_KEY,
+    call('main', 'C_SetAttributeValue', ({ session, program, place }) => [
+      session,
+      program.key,
+      template({ [CKA.LABEL]: `name-${place}` }),
+    ]),
+    call('main', 'C_CopyObject', ({ session, program }) => [
+      session,
+      program.key,
+      template({ [CKA.TOKEN]: true }),
+    ]),
     {
       ...sequence(
-        change(
-          'C_EncryptInit',
-          inProgram('main', ({ client, key }, session) =>
-            client.call('C_EncryptInit', [session, ECB, key]),
-          ),
-        ),
-        change(
-          'C_Encrypt',
-          inProgram('main', ({ client }, session) =>
-            client.call('C_Encrypt', [session, BLOCK, BLOCK.length]),
-          ),
-        ),
+        call('main', 'C_EncryptInit', ({ session, program }) => [session, ECB, program.key]),
+        call('main', 'C_Encrypt', ({ session }) => [session, BLOCK, BLOCK.length]),
       ),
       isReadOnly: true,
     },
@@ -160,20 +150,15 @@ export const ONE_KEY: Table<P11Scene> = {
   ],
 };
 
-const setPin = (name: ProgramName): P11Operation =>
-  change(
-    `${name} changes the PIN`,
-    ({ programs, pin, newPins }, place) => {
-      const { client, sessions } = programs[name];
-      return client.call('C_SetPIN', [
-        sessions[place],
-        Buffer.from(pin),
-        Buffer.from(newPins[place]),
-      ]);
-    },
-    // after another program's change, the `cloudhsm` profile would report the end of the login
-    { conflicts: ['CKR_PIN_INCORRECT'] },
-  );
+export const setPin = (who: ProgramName): P11Operation => ({
+  ...call(who, 'C_SetPIN', ({ session, scene, place }) => [
+    session,
+    Buffer.from(scene.pin),
+    Buffer.from(scene.newPins[place]),
+  ]),
+  // after another program's change, the `cloudhsm` profile would report the end of the login
+  conflicts: ['CKR_PIN_INCORRECT'],
+});
 
 export function createPinTable(...more: readonly P11Operation[]): Table<P11Scene> {
   return {
