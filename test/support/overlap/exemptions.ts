@@ -37,6 +37,11 @@ export const WITHOUT_CONFLICT = [
     TestAccount`,
     'changes only what the daemon notes about requests, in its memory',
   ),
+  exempt(
+    'operator',
+    'TurnTake TurnKeep TurnEnd TurnList',
+    'is how commands take turns; test/cli/turns.slow.test.ts pairs those commands',
+  ),
   exempt('operator', 'ProxyHealthCheck', "asks for a proxy's health, which only reports show"),
   exempt(
     'job',
