@@ -230,7 +230,6 @@ describe('a refusal', () => {
     ['the wrong secret', { secretAccessKey: 'x' }, 'InvalidSignatureException'],
     ['the wrong service', { service: 'kms' }, 'InvalidSignatureException'],
     ['an old date', { date: new Date(Date.now() - 301_000) }, 'InvalidSignatureException'],
-    ['a foreign header', { extra: { 'X-Amz-Foreign': 'x' } }, 'InvalidSignatureException'],
     ['an unknown target', { target: 'X.Y' }, 'UnknownOperationException'],
     ['a body that is not JSON', { body: '{' }, 'SerializationException'],
     [

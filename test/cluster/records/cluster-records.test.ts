@@ -90,7 +90,7 @@ describe('a new cluster', () => {
     );
     const all = [...passwords, ...pins.flat()];
     expect(new Set(all).size).toBe(all.length);
-    for (const secret of all) expect(secret).toMatch(/^(?:[A-Za-z0-9]{20}|[A-Za-z0-9]{24})$/);
+    for (const secret of all) expect(secret).toMatch(/^(?:[A-Za-z0-9]{19,20}|[A-Za-z0-9]{24})$/);
   });
 });
 

@@ -103,7 +103,7 @@ describe('passwords', () => {
     expect(hashes).toBe(0);
     // a hash of one kind does not verify as the other kind
     expect(await new Passwords().matches(user, password)).toBe(false);
-    const short = passwords.hash('a'.repeat(19), kind);
+    const short = passwords.hash('a'.repeat(18), kind);
     await expect(short).rejects.toThrow(expect.objectContaining({ code: 'HsmBadFrame' }));
   });
 
