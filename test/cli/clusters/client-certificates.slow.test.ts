@@ -97,10 +97,12 @@ describe("revoking a principal and the home's own certificate", () => {
       expect(await run(line)).toMatchObject({ code: 0 });
       await (await daemon.client(daemon.pems())).close();
     }
-    const last = JSON.parse((await run('cert list --json')).stdout).findLast(
-      ({ principal }) => principal === arnOf('root'),
+    // certificates of the same second are listed in any order
+    const valid = JSON.parse((await run('cert list --json')).stdout).filter(
+      ({ principal, state }) => principal === arnOf('root') && state === 'valid',
     );
-    expect(last).toMatchObject({ principal: arnOf('root'), state: 'valid' });
+    expect(valid).toHaveLength(1);
+    const [last] = valid;
     const notBeforeMs = Date.parse(last.notBefore);
     expect(notBeforeMs).toBeLessThan(Date.now() - 2 * DAY_MS);
     expect(hasOwnValidity({ notBeforeMs, notAfterMs: Date.parse(last.notAfter) })).toBe(true);

@@ -216,7 +216,10 @@ async function checkBackups({ name, home, real }: Place<Home>): Promise<void> {
   const { backups } = await callOperator(real.daemon.home, 'BackupList');
   for (const { id, cluster } of backups) {
     const isAutomatic = !home.expired.has(id) && !home.backups.some((backup) => backup.id === id);
-    if (isAutomatic) home.backups.push({ id, cluster, isImported: false });
+    if (!isAutomatic) continue;
+    // a cluster that was deleted in this step took its automatic backup before its final one
+    const position = cluster === home.cluster ? home.backups.length : 0;
+    home.backups.splice(position, 0, { id, cluster, isImported: false });
   }
   const left = home.backups.filter(({ id }) => backups.some((backup) => backup.id === id));
   const gone = home.backups.filter((backup) => !left.includes(backup));
