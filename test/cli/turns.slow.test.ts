@@ -75,6 +75,14 @@ test('two `key policy` keep both changes', async () => {
   for (const account of accounts) expect(policy).toContain(account);
 });
 
+test('`key policy` reads its file before it takes its turn', async () => {
+  const { arn } = await json('key create');
+  await using turns = new Turns({ home });
+  await turns.take('key', arn);
+  const { stderr } = await start(`key policy ${arn} ${path('missing.json')}`).ended;
+  expect(stderr).toContain('missing.json');
+});
+
 test('commands for key stores and clusters take turns', async () => {
   const repair = 'key-store connect ours --reset-password';
   const before = await countClusters();
@@ -85,6 +93,12 @@ test('commands for key stores and clusters take turns', async () => {
     command.child.stdin.end();
     expect((await command.ended).stderr).toContain('No cluster is free');
   };
+
+  await step('a name that KMS refuses builds no cluster', async () => {
+    const { code } = await start(`key-store create ${'n'.repeat(257)}`).ended;
+    expect(code).toBe(EXIT.refused);
+    expect(await countClusters()).toBe(before);
+  });
 
   await step('two creations with one name build one cluster', async () => {
     const line = 'key-store create ours';

@@ -2,10 +2,12 @@ import {
   createCloudHsmStore,
   describeExternalStore,
 } from '../../protocol/setup/key-store-steps.js';
+import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { quoteWord, sh, formatOptions } from '../../core/text/shell-words.js';
+import { CUSTOM_KEY_STORE_NAME } from '../../protocol/aws/kms-fields.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { explainInterrupt } from '../../terminal/interrupt.js';
@@ -134,8 +136,18 @@ async function createOwnCluster(
   const { home, json, region, admin = 'admin', adminPasswordFile } = options;
   if (admin !== 'admin')
     throw mistake(line`No cluster is free, and a new one has no admin ${admin}.`);
+  requireValidName(options.name);
   if (!json) note('A key store needs an active cluster of its own. Creating one with two HSMs.');
   return await buildCluster({ home, json, region, adminPasswordFile, initialize: true }, turns);
+}
+
+/** KMS would refuse the name only after the cluster has been built. */
+function requireValidName(name: string): void {
+  const { min = 0, max = Infinity } = CUSTOM_KEY_STORE_NAME;
+  const { length } = Array.from(name);
+  if (length >= min && length <= max) return;
+  const message = `The name of a key store must have ${min} to ${max} characters.`;
+  throw new ServiceError('ValidationException', message);
 }
 
 /** Chooses a cluster and takes its turn. The status is from after that. */

@@ -45,18 +45,21 @@ export async function editPolicy(options: PolicyOptions): Promise<number> {
     printJson(JSON.parse(key.policy));
     return EXIT.ok;
   }
+  // before the turn, because the file may be a pipe from another command that needs that turn
+  const given = options.file === undefined ? undefined : readPolicyFile(options.file);
   // KMS replaces the whole policy, so a change between the read and the write would be lost
   await using turns = new Turns(options);
   await turns.take('key', key.arn);
-  return await replacePolicy({ ...options, key: key.arn }, members);
+  return await replacePolicy({ ...options, key: key.arn }, members, given);
 }
 
 async function replacePolicy(
   options: PolicyOptions,
   members: Membership | undefined,
+  given: string | undefined,
 ): Promise<number> {
   const key = await findKey(options);
-  const base = options.file === undefined ? key.policy : readPolicyFile(options.file);
+  const base = given ?? key.policy;
   const Policy = members ? changeMembers(base, key, members) : base;
   const kept = members?.removed.find((arn) => Policy.includes(`"${arn}"`) || !base.includes(arn));
   if (kept !== undefined) {

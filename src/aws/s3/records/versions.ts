@@ -135,7 +135,7 @@ export class VersionRecords {
     return await listPage(this.#store, { ...source, first, afterSuffix }, query);
   }
 
-  /** @param part is committed together with the new version */
+  /** @param part ends the multipart upload, and is committed together with the new version */
   add(
     target: Target,
     content: Content,
@@ -146,7 +146,9 @@ export class VersionRecords {
       options.condition?.(latest?.version.content);
       return this.#planAddition(bucket, { name, latest, content, modifiedAt: options.modifiedAt });
     };
-    return this.#change(target, plan, { other: options.part, encryption: content.encryption });
+    // the record of a multipart upload has its data key already, and was checked with it
+    const encryption = options.part ? undefined : content.encryption;
+    return this.#change(target, plan, { other: options.part, encryption });
   }
 
   /** Deletes a version, or without `id` the object: by a delete marker if it has versions. */
