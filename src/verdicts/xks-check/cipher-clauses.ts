@@ -40,9 +40,15 @@ type Change = Partial<Record<Part, Uint8Array | undefined>>;
 
 const toHex = (bytes: Uint8Array): string => asBuffer(bytes).toString('hex');
 
+const formatMetadata = ({ ciphertextMetadata }: Sample): string =>
+  toHex(ciphertextMetadata ?? new Uint8Array());
+
 /** Whether two ciphertexts have the same IV, and nothing shows that their keys differ. */
-function sharesIv(one: Sample, other: Sample): boolean {
+export function sharesIv(one: Sample, other: Sample): boolean {
   if (!asBuffer(one.initializationVector).equals(other.initializationVector)) return false;
+  // a few bytes of two key streams can match by chance, so then the metadata must match too
+  const isShort = Math.min(one.plaintext.length, other.plaintext.length) < PIECE_BYTES;
+  if (isShort && formatMetadata(one) !== formatMetadata(other)) return false;
   const stream = readKeyStream(other);
   return readKeyStream(one).every((byte, at) => at >= stream.length || byte === stream[at]);
 }
