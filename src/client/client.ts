@@ -233,12 +233,16 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     return await this.#subscriptions.add(events, listener);
   }
 
-  /** Closes the client, so that new and pending requests fail. */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
-  close<Nothing extends never>(ignored?: Nothing): Promise<void>;
-  /** With `drain`, the client first waits until each pending request is answered or times out. */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
-  close<_Nothing extends never>(options?: { readonly drain?: boolean }): Promise<void>;
+  /**
+   * Closes the client, so that new and pending requests fail. With `drain`, the client first waits
+   * until each pending request is answered or times out.
+   */
+  // oxlint-disable typescript/no-explicit-any, typescript/unified-signatures
+  close(this: any, options?: { readonly drain?: boolean }): Promise<void>;
+  close(options?: undefined): Promise<void>;
+  close(this: never, ignored?: any): Promise<void>;
+  close(options?: { readonly drain?: boolean }): Promise<void>;
+  // oxlint-enable typescript/no-explicit-any, typescript/unified-signatures
   // The overloads (see DESIGN.md) and this default let `close` be a callback. The default keeps
   // `close.length` at 0, or else Mocha and Jest would pass a `done` callback, and wait for it.
   async close(options: { readonly drain?: boolean } | null = null): Promise<void> {

@@ -104,6 +104,19 @@ const PROGRAMS = {
     await client.close.call(client, { drain: true });
     await client.close({ drain: true, force: true });
   `,
+  // a shutdown that closes the client together with other things
+  resources: `import type { Dir } from 'node:fs';
+    import type { Server } from 'node:net';
+    import type { KeyspanClient } from 'keyspan';
+    declare const client: KeyspanClient, overloaded: Dir, withCallback: Server;
+    declare const pool: { close(options?: { drain?: boolean; graceMs?: number }): void };
+    [client, overloaded].map((resource) => resource.close());
+    [overloaded, client, withCallback].map((resource) => resource.close());
+    [client, withCallback].map((resource) => resource.close());
+    [client, pool].map((resource) => resource.close({ drain: true }));
+    const fake: Pick<KeyspanClient, 'close'> = { async close() { console.log(this.close); } };
+    [client, fake].map((resource) => resource.close({ drain: true }));
+  `,
   // fakes and callbacks, which break if a method's parameter gets a wider type
   fakes: `import type { KeyspanClient, KmsActions, KmsRequest, ServiceError } from 'keyspan';
     declare const client: KeyspanClient, request: KmsRequest<'ImportKeyMaterial'>;
@@ -240,6 +253,7 @@ test('the type declarations reject incorrect code and accept correct code', () =
     events: ['9', '10'],
     fakes: ['18', '23'],
     forms: [],
+    resources: [],
     elsewhere: [],
   });
 });
