@@ -2,7 +2,7 @@
 // @module-tag linux
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert, expect, onTestFinished, test, vi } from 'vitest';
 import {
@@ -143,9 +143,11 @@ test('a deletion waits for the daemon of a killed start, and then stops it', asy
 });
 
 test('deletions of homes that do not exist create no folder', async () => {
-  const parent = join(temporaryDirectory(), 'homes');
-  await Promise.all(['a', 'a', 'b'].map((name) => run(join(parent, name), ...DELETE)));
-  expect(existsSync(parent)).toBe(false);
+  const parent = temporaryDirectory();
+  utimesSync(parent, 0, 0);
+  await Promise.all(['a', 'a', 'b'].map((name) => run(join(parent, 'homes', name), ...DELETE)));
+  // a folder that is removed again would still be in another deletion's way
+  expect(statSync(parent).mtimeMs).toBe(0);
 });
 
 test('deletions at once all succeed, and leave nothing', async () => {
