@@ -76,7 +76,8 @@ export class Turns implements AsyncDisposable {
   async #request(kind: Kind, names: readonly string[]): Promise<string | undefined> {
     const turn = {
       id: randomUUID(),
-      subjects: names.map((name) => toSubject(kind, name)),
+      // a command with more names exceeds KMS's quotas, and should get KMS's error
+      subjects: names.slice(0, LIMITS.turn_subjects_max).map((name) => toSubject(kind, name)),
       holder: `process ${process.pid} on ${hostname()}`,
     };
     const answer = await callOperator(this.#home, 'TurnTake', turn).catch(ignoreOlderDaemon);

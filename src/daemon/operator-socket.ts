@@ -139,14 +139,16 @@ export const daemonHandlers = (
   }) satisfies Partial<OperatorHandlers>;
 
 export async function listenForOperator(
-  { config, events: { metrics }, log, cleanup, sockets, endpoints, warnings }: DaemonContext,
+  context: DaemonContext,
   operator: OperatorServer,
   clusters: ServedClusters['clusters'],
 ): Promise<void> {
+  const { config, log, cleanup, sockets, endpoints, warnings, ending } = context;
+  const { metrics } = context.events;
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
   metrics.addSource(() => [{ name: 'keyspan_inflight_requests', value: inflight() }]);
-  operator.add(keepingHandlers(operator));
+  operator.add(keepingHandlers(operator, ending.signal));
   const locate = (): string => locateRuntime(config.home).operatorSocket;
   await sockets.keep({ listPaths: () => [locate()], open: () => operator.listen(locate()) });
   cleanup.use(operator);

@@ -32,15 +32,18 @@ export function turnHandlers(): Pick<OperatorHandlers, 'TurnTake' | 'TurnEnd' | 
 /**
  * Runs on the command's own machine, where the connection shows whether the command is alive. So a
  * killed command loses its turn at once, and a slow or suspended one keeps it.
+ * @param ending aborted when the daemon stops, which waits for open requests
  */
 export const keepingHandlers = (
   operator: Pick<OperatorServer, 'run'>,
+  ending: AbortSignal,
 ): Pick<OperatorHandlers, 'TurnKeep'> => ({
   TurnKeep: async (turn, _sender, closed = AbortSignal.abort()) => {
-    while (!closed.aborted) {
+    const over = AbortSignal.any([closed, ending]);
+    while (!over.aborted) {
       // if there is no leader now, a later renewal tells the next one about the turn
       await operator.run('TurnTake', turn).catch(() => undefined);
-      await pause(LIMITS.turn_renewal_ms, closed);
+      await pause(LIMITS.turn_renewal_ms, over);
     }
     await operator.run('TurnEnd', { id: turn.id });
     return {};

@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { AwsSteps } from '../../src/cli/clusters/aws-steps.js';
 import { Turns } from '../../src/cli/turns.js';
+import { LIMITS } from '../../src/core/limits.js';
 import { EXIT } from '../../src/terminal/output.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
 import { useCommands } from '../support/daemon/everyday.js';
@@ -49,6 +50,13 @@ async function race(subject: Subject, ...lines: string[]): Promise<number[]> {
   return outcomes.map(({ code }) => Number(code)).sort((a, b) => a - b);
 }
 
+/** Runs a command with an empty input, and returns the first thing that it says. */
+async function readFirstMessage(line: string): Promise<string> {
+  const { child } = start(line);
+  child.stdin.end();
+  return String(await once(child.stderr, 'data'));
+}
+
 const waitUntilTaken = (...[kind, name = '']: Subject) =>
   eventually(async () => {
     const isTaken = await new Turns({ home }).findTaken(kind);
@@ -79,8 +87,14 @@ test('`key policy` reads its file before it takes its turn', async () => {
   const { arn } = await json('key create');
   await using turns = new Turns({ home });
   await turns.take('key', arn);
-  const { stderr } = await start(`key policy ${arn} ${path('missing.json')}`).ended;
-  expect(stderr).toContain('missing.json');
+  const line = `key policy ${arn} ${path('missing.json')}`;
+  expect(await readFirstMessage(line)).toContain('missing.json');
+});
+
+test('more aliases than a turn can name are left for KMS to refuse', async () => {
+  const names = Array.from({ length: LIMITS.turn_subjects_max + 1 }, (_, at) => `many-${at}`);
+  const { stderr } = await start(`key create --alias ${names.join(' --alias ')}`).ended;
+  expect(stderr).toContain('LimitExceededException');
 });
 
 test('commands for key stores and clusters take turns', async () => {
@@ -111,6 +125,14 @@ test('commands for key stores and clusters take turns', async () => {
     await text('key create --key-store ours');
   });
 
+  await step('a repair gets its password before its turn, which the sender may need', async () => {
+    await using turns = new Turns({ home });
+    await turns.take('key store', 'ours');
+    expect(await readFirstMessage(`${repair} --admin other`)).toContain('No password was given');
+    const withFile = `key-store connect ours --password-file ${path('missing')}`;
+    expect(await readFirstMessage(withFile)).toContain(path('missing'));
+  });
+
   await step('a cluster that is being built is not unused, although it is active', async () => {
     const secondHsm = new HoldPoint();
     let hsms = 0;
@@ -136,13 +158,17 @@ test('commands for key stores and clusters take turns', async () => {
   });
 
   await step('a command holds up only its own store, and only until it is killed', async () => {
-    const prompting = start(`${repair} --admin other`);
-    await waitUntilTaken('key store', 'ours');
+    // it takes the store's turn, and then waits for that of the cluster
+    const { cluster } = await json('key-store show ours');
+    await using turns = new Turns({ home });
+    await turns.take('cluster', cluster);
+    const stuck = start(`key-store connect ours --cluster ${cluster}`);
+    await stuck.waits();
     const next = start(repair);
     await next.waits();
     expect(await json('key-store create theirs')).toMatchObject({ cluster: spare });
     expect(next.child.exitCode).toBeNull();
-    prompting.child.kill('SIGKILL');
+    stuck.child.kill('SIGKILL');
     expect(await next.ended).toMatchObject({ code: 0 });
     await text('key create --key-store ours');
   });

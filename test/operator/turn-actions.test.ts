@@ -33,9 +33,10 @@ test('the turn of a failed machine expires', async () => {
 test('a turn outlasts its lease and its leader, and ends with its connection', async () => {
   useFakeTime();
   let leader = turnHandlers();
-  const { TurnKeep } = keepingHandlers({
-    run: (name, params) => leader[name as keyof typeof leader](params as never),
-  });
+  const { TurnKeep } = keepingHandlers(
+    { run: (name, params) => leader[name as keyof typeof leader](params as never) },
+    new AbortController().signal,
+  );
   const connection = new AbortController();
   const kept = TurnKeep(first, undefined, connection.signal);
   leader = turnHandlers();
@@ -44,4 +45,15 @@ test('a turn outlasts its lease and its leader, and ends with its connection', a
   connection.abort();
   await kept;
   expect(await leader.TurnTake(second)).toEqual({});
+});
+
+test('a turn does not keep its daemon from stopping', async () => {
+  useFakeTime();
+  const ending = new AbortController();
+  const { TurnKeep } = keepingHandlers({ run: async () => ({}) }, ending.signal);
+  const answered = vi.fn();
+  void TurnKeep(first, undefined, new AbortController().signal).then(answered);
+  ending.abort();
+  await vi.advanceTimersByTimeAsync(0);
+  expect(answered).toHaveBeenCalled();
 });

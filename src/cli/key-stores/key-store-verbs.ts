@@ -15,15 +15,9 @@ import { callLongRunning, callOperator } from '../../installation/operator-clien
 import { withHint } from '../../terminal/error-text.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
-import { logInAdmin } from '../users/admin-login.js';
+import { openAdminSession, readAdminLogin } from '../users/admin-login.js';
 import { readCa } from '../xks/proxy-access.js';
-import {
-  connect,
-  disconnect,
-  fetchKeyStore,
-  findKeyStore,
-  waitUntilSettled,
-} from './connection.js';
+import { connect, disconnect, findKeyStore, waitUntilSettled } from './connection.js';
 import { describeComparison, describeTrouble, keyStoreTable } from './key-store-text.js';
 import {
   choosePassword,
@@ -102,25 +96,36 @@ async function begin(options: StoreOptions): Promise<[AwsSteps, KeyStoreSummary]
 const report = (steps: AwsSteps, store: KeyStoreSummary): number =>
   steps.finish(store, line`The key store ${store.name} is ${store.state}.`);
 
-export async function connectKeyStore(options: ConnectOptions): Promise<number> {
-  await using turns = new Turns(options);
-  // the turn goes by name, because `key-store create` takes it before there is an id
-  const { name } = await fetchKeyStore(findHome(options.home), options.store);
-  await turns.take('key store', name);
+/** Checks the options, and reads the files and passwords that they name. */
+async function readConnectInput(options: ConnectOptions) {
   const [steps, store] = await begin(options);
-  const { id: CustomKeyStoreId, state } = store;
-  const { resetPassword, passwordFile, cluster: CloudHsmClusterId } = options;
+  const { resetPassword, passwordFile, cluster } = options;
   const hasNewPassword = resetPassword === true || passwordFile !== undefined;
-  const isRepair = hasNewPassword || CloudHsmClusterId !== undefined;
+  const isRepair = hasNewPassword || cluster !== undefined;
   checkRepair(options, store, { isRepair });
   const ca = readCa(options.ca);
-  const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
-  if (CloudHsmClusterId !== undefined) await turns.take('cluster', CloudHsmClusterId);
-  if (isRepair) await requireUpdatable(steps, store.id, onCluster.cluster);
-  const password = choosePassword(options);
-  // the login comes first, so that a wrong password leaves the store as it is
+  if (isRepair) await requireUpdatable(steps, store, cluster);
+  const password = hasNewPassword ? choosePassword(options) : undefined;
   using passwords = new Passwords();
-  await using admin = resetPassword ? await logInAdmin(onCluster, passwords) : undefined;
+  const onCluster = { ...options, cluster: cluster ?? store.cluster ?? '' };
+  const login = resetPassword ? await readAdminLogin(onCluster, passwords) : undefined;
+  return { name: store.name, isRepair, ca, password, login };
+}
+
+export async function connectKeyStore(options: ConnectOptions): Promise<number> {
+  // before the turn, because the input may come from another command that needs that turn
+  const { name, isRepair, ca, password, login } = await readConnectInput(options);
+  const { cluster: CloudHsmClusterId } = options;
+  await using turns = new Turns(options);
+  // the turn goes by name, because `key-store create` takes it before there is an id
+  await turns.take('key store', name);
+  if (CloudHsmClusterId !== undefined) await turns.take('cluster', CloudHsmClusterId);
+  const [steps, store] = await begin(options);
+  const { id: CustomKeyStoreId, state } = store;
+  if (isRepair) await requireUpdatable(steps, store, CloudHsmClusterId);
+  const onCluster = { ...options, cluster: CloudHsmClusterId ?? store.cluster ?? '' };
+  // the login comes first, so that a wrong password leaves the store as it is
+  await using admin = login && (await openAdminSession(onCluster, login));
   if (admin) await requireNoUserQuorum(admin, store);
   if (state === 'DISCONNECTING') await waitUntilSettled(steps, store.id);
   else if (state === 'FAILED' || (isRepair && state !== 'DISCONNECTED')) {
@@ -130,8 +135,8 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
   }
   if (ca !== undefined) await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId }, ca);
-  if (admin) await setUpKmsUser(steps, admin, password);
-  if (hasNewPassword) {
+  if (password !== undefined) {
+    if (admin) await setUpKmsUser(steps, admin, password);
     const KeyStorePassword = hidePassword(password);
     await steps.kms('UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
   }
@@ -143,7 +148,11 @@ export async function connectKeyStore(options: ConnectOptions): Promise<number> 
 }
 
 /** KMS would refuse only after the store has been disconnected and kmsuser has been changed. */
-async function requireUpdatable({ home }: AwsSteps, id: string, cluster: string): Promise<void> {
+async function requireUpdatable(
+  { home }: AwsSteps,
+  { id, cluster: present = '' }: KeyStoreSummary,
+  cluster = present,
+): Promise<void> {
   await callOperator(home, 'KeyStoreCheck', { id, cluster }).catch((error: unknown) => {
     throw withHint(error, 'Nothing was changed. `keyspan status` shows the clusters.');
   });
