@@ -91,3 +91,18 @@ test('an object under a key in a custom key store needs the store to be connecte
   expect(await outcome(s3.getObject(object))).toMatch(/^400 KMS.KMSInvalidStateException/);
   s3.destroy();
 });
+
+test('an earlier restore does not keep an upload with a deleted key from completing', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
+  await using scene = await S3Scene.open({}, { buckets: [{ name: Bucket }] });
+  const { s3, kms } = scene;
+  const { id } = await scene.operate('SnapshotTake');
+  await s3.putObject({ Bucket, Key: 'a', Body: 'one' });
+  await scene.operate('SnapshotRestore', { id });
+  const KeyId = await scene.key();
+  const upload = await uploadParts(s3, { Bucket, Key: 'b', ...withKms(KeyId) }, ['two']);
+  await kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: 7 });
+  await scene.operate('ClockAdvance', { byMs: 9 * 86_400_000 });
+  await expect(kms.describeKey({ KeyId })).rejects.toMatchObject({ name: 'NotFoundException' });
+  await expect(s3.completeMultipartUpload(upload)).resolves.toMatchObject({ Key: 'b' });
+});
