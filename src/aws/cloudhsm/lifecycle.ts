@@ -1,3 +1,4 @@
+import { unknownCluster } from '../../cluster/control-plane/refusals.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { explainRefusedType } from '../../cluster/control-plane/hsm-types.js';
 import { getEniIp } from '../../cluster/records/cluster.js';
@@ -160,7 +161,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
 function requireCluster({ control }: CloudHsmParts, id: string, caller: AwsCaller): RunningCluster {
   const cluster = control.present().find(({ record }) => record.id === id && isOwn(record, caller));
   if (cluster) return cluster;
-  throw notFound(`Cluster '${id}' does not exist in ${caller.region}.`);
+  throw unknownCluster(id, caller.region);
 }
 
 function requireMember(

@@ -23,6 +23,7 @@ import type { ControlPlaneOptions, CreationContext } from './options.js';
 import { initializeCluster } from './initialization.js';
 import { keepDeletedCluster, listDeletedClusters } from '../records/deleted-clusters.js';
 import { changeHsmType } from './migration.js';
+import { unknownCluster } from './refusals.js';
 import { finishRollback } from './rollback.js';
 import { waitForOutcome, type SlowStep } from '../../core/tasks/required-waits.js';
 import { listHsmSteps } from './hsm-steps.js';
@@ -178,7 +179,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   createHsm(cluster: RunningCluster, az: string, ip?: string): Promise<Member> {
-    return this.#turns.run(() => createHsm(cluster, { az, ip }, this.#options));
+    return this.#takeTurn(cluster, () => createHsm(cluster, { az, ip }, this.#options));
   }
 
   /**
@@ -186,7 +187,7 @@ export class ControlPlane implements AsyncDisposable {
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
   deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
-    return this.#turns.run(() => this.#deleteHsm(cluster, member));
+    return this.#takeTurn(cluster, () => this.#deleteHsm(cluster, member));
   }
 
   async #deleteHsm(cluster: RunningCluster, member: Member): Promise<void> {
@@ -204,7 +205,7 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @throws KeyspanError CloudHsmInvalidRequestException while the cluster has HSMs */
   delete(cluster: RunningCluster): Promise<void> {
-    return this.#turns.run(() => this.#delete(cluster));
+    return this.#takeTurn(cluster, () => this.#delete(cluster));
   }
 
   async #delete(cluster: RunningCluster): Promise<void> {
@@ -223,11 +224,20 @@ export class ControlPlane implements AsyncDisposable {
   async changeType(cluster: RunningCluster, hsmType: string): Promise<void> {
     const checkBackup = (id: BackupId) => readSourceBackup(this.#options.backups, id);
     const options = { ...this.#options, checkBackup };
-    await this.#turns.run(() => changeHsmType(cluster, hsmType, options));
+    await this.#takeTurn(cluster, () => changeHsmType(cluster, hsmType, options));
     this.#beginRollback(cluster);
     // without a time scale, the next request should see the result, unless that takes long
     const rollback = this.#work.get(`rollback ${cluster.id}`) ?? Promise.resolve();
     await waitForOutcome(rollback);
+  }
+
+  /** @throws KeyspanError CloudHsmResourceNotFoundException if it is deleted during the wait */
+  #takeTurn<T>(cluster: RunningCluster, change: () => Promise<T>): Promise<T> {
+    return this.#turns.run(async () => {
+      if (!this.present().includes(cluster))
+        throw unknownCluster(cluster.id, cluster.record.region);
+      return await change();
+    });
   }
 
   #beginRollback(cluster: RunningCluster): void {

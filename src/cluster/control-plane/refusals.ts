@@ -7,3 +7,9 @@ export const refused = (message: string, cause?: unknown): KeyspanError =>
 
 export const wrongState = ({ id }: { id: ClusterId }, state: string): KeyspanError =>
   refused(`Cluster '${id}' is in state ${state}.`);
+
+export const unknownCluster = (id: string, region: string): KeyspanError =>
+  new KeyspanError(
+    'CloudHsmResourceNotFoundException',
+    `Cluster '${id}' does not exist in ${region}.`,
+  );

@@ -217,6 +217,12 @@ export class KeyLedger implements AsyncDisposable {
     return state === 'intent' || state === 'live';
   }
 
+  /** Whether all these keys are live in the store, which may be ahead of this ledger. */
+  async areLive(ids: readonly HsmKeyId[]): Promise<boolean> {
+    if (ids.length > 0) await this.refresh();
+    return ids.every((id) => this.get(id)?.state === 'live');
+  }
+
   /** Waits until this ledger has caught up with the store. */
   async refresh(): Promise<void> {
     await this.#entries.waitFor(await currentRevision(this.#store));

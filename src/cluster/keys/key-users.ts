@@ -38,6 +38,8 @@ interface ClaimState {
   recipients: Recipients;
   ids: readonly HsmKeyId[];
   isCommitting: boolean;
+  /** set if it names no users, but a restore must still not overlap its commit */
+  readonly avoidsRestores: boolean;
 }
 
 /** The deletion of a user, or a restore, which may remove any user. */
@@ -51,15 +53,17 @@ interface Removal {
 const listNames = ({ owner, sharedWith }: Recipients): readonly string[] =>
   owner === undefined ? sharedWith : [owner, ...sharedWith];
 
-const concerns = ({ username }: Removal, recipients: Recipients): boolean =>
-  listNames(recipients).some((name) => username === undefined || name === username);
+function concerns({ username }: Removal, { recipients, avoidsRestores }: ClaimState): boolean {
+  const names = listNames(recipients);
+  return username === undefined ? avoidsRestores || names.length > 0 : names.includes(username);
+}
 
 const deletesOwner = ({ username }: Removal, { owner }: Recipients): boolean =>
   username !== undefined && username === owner;
 
 /** An HSM refuses to delete a user whose key it holds, so all HSMs must have a new key first. */
 function isAhead(claim: ClaimState, removal: Removal): boolean {
-  if (claim.isCommitting) return concerns(removal, claim.recipients);
+  if (claim.isCommitting) return concerns(removal, claim);
   return deletesOwner(removal, claim.recipients);
 }
 
@@ -82,7 +86,7 @@ export class KeyUsers {
   }
 
   /** Opens a claim. Call it before an HSM checks the users. */
-  claim(deadline: Deadline): UserClaim {
+  claim(deadline: Deadline, { avoidsRestores = false } = {}): UserClaim {
     const claim: ClaimState = {
       deadline,
       removed: new Set(),
@@ -90,6 +94,7 @@ export class KeyUsers {
       recipients: { sharedWith: [] },
       ids: [],
       isCommitting: false,
+      avoidsRestores,
     };
     this.#claims.add(claim);
     return {
@@ -115,7 +120,7 @@ export class KeyUsers {
 
   async #commit<T>(claim: ClaimState, write: () => Promise<T>): Promise<T> {
     const mustWait = (removal: Removal): boolean =>
-      concerns(removal, claim.recipients) && goesFirst(removal, claim);
+      concerns(removal, claim) && goesFirst(removal, claim);
     while (this.#removal && mustWait(this.#removal)) await this.#wait(claim.deadline);
     requireUsers(claim, claim.recipients);
     claim.isCommitting = true;

@@ -1,5 +1,6 @@
 import { newCall } from '../../core/call.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
+import { KeyspanError } from '../../core/errors.js';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { inBatches } from '../../core/tasks/batch.js';
@@ -7,6 +8,7 @@ import type { PreparedKey } from '../../core/vault.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Store } from '../../store/store.js';
 import type { KeyLedger } from '../keys/key-ledger.js';
+import type { KeyUsers } from '../keys/key-users.js';
 import type { Replicator } from '../keys/replicator.js';
 import type { Step } from '../fault-injector.js';
 import { formatPurpose, type TokenInfo } from './catalog.js';
@@ -15,6 +17,7 @@ export interface FileCommitOptions {
   readonly store: Store;
   readonly ledger: KeyLedger;
   readonly replicator: Replicator;
+  readonly keyUsers: KeyUsers;
   readonly watermarkAt: (revision: number) => number;
   /** set only when fault injection is enabled */
   readonly step?: Step | undefined;
@@ -38,6 +41,8 @@ interface FileCommit {
   readonly obsolete: readonly HsmKeyId[];
   /** a ledger entry that must still be live for the commit to succeed */
   readonly unchanged?: HsmKeyId | undefined;
+  /** the ledger entries of the objects from which a new one is derived, unwrapped or copied */
+  readonly sources?: readonly HsmKeyId[] | undefined;
 }
 
 export interface WrittenCommit extends FileCommit {
@@ -66,7 +71,7 @@ export async function commitFiles(
  */
 export async function commitPrepared(
   options: FileCommitOptions,
-  { obsolete, unchanged }: FileCommit,
+  { obsolete, unchanged, sources = [] }: FileCommit,
   prepared: readonly PreparedKey[],
 ): Promise<void> {
   const { store, ledger, step } = options;
@@ -79,7 +84,7 @@ export async function commitPrepared(
     if (unchanged && !obsolete.includes(unchanged)) {
       parts.push({ compares: ledger.tombstone(unchanged).compares, writes: [] });
     }
-    revision = await store.commit({ ...joinParts(...parts), isBulk: true });
+    revision = await commitWithSources(options, { ...joinParts(...parts), isBulk: true }, sources);
   } catch (error) {
     for (const key of prepared) key.abandon();
     throw error;
@@ -87,6 +92,20 @@ export async function commitPrepared(
   for (const key of prepared) key.committed();
   await ledger.reached(revision);
   await step?.('partition.committed');
+}
+
+/** Keeps a new object from outliving a restore that removes one of its sources. */
+async function commitWithSources(
+  { store, ledger, keyUsers }: FileCommitOptions,
+  commit: Parameters<Store['commit']>[0],
+  sources: readonly HsmKeyId[],
+): Promise<number> {
+  if (sources.length === 0) return await store.commit(commit);
+  using claim = keyUsers.claim(newCall().deadline, { avoidsRestores: true });
+  return await claim.commit(async () => {
+    if (!(await ledger.areLive(sources))) throw new KeyspanError('StoreConflict');
+    return await store.commit(commit);
+  });
 }
 
 /**

@@ -135,14 +135,22 @@ export abstract class Partition<O extends PartitionOptions = PartitionOptions> {
     return this.current.open();
   }
 
-  /** Commits the files that a call changed. The caller must hold the exclusive lock. */
-  async commit(mount: Mount, { written, removed, flags }: FileChanges): Promise<void> {
+  /**
+   * Commits the files that a call changed. The caller must hold the exclusive lock.
+   * @param sources the files of the objects from which the call has made a new one
+   */
+  async commit(
+    mount: Mount,
+    { written, removed, flags }: FileChanges,
+    sources: readonly string[] = [],
+  ): Promise<void> {
     const { label = '', flags: before = 0 } = this.info ?? {};
     const info = { label, flags: (flags ?? before) & ~WRONG_PIN_FLAGS };
     await this.commitWritten(mount, {
       written: { serial: this.serial, files: written, info },
       obsolete: [...written, ...removed].flatMap((file) => mount.files.get(file) ?? []),
       unchanged: mount.files.get(TOKEN_FILE),
+      sources: sources.flatMap((file) => mount.files.get(file) ?? []),
     });
     for (const file of removed) mount.files.delete(file);
   }

@@ -26,6 +26,11 @@ interface LeaderObjectsOptions extends ClusterState {
   readonly requireWritable: () => void;
 }
 
+interface CommitOptions extends Pick<ObjectPlan, 'sources'> {
+  /** further parts of the commit */
+  readonly done?: () => CommitPart[];
+}
+
 /** Replicates and commits the changes to HSM users' token objects. */
 export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
   /** created on first use, because it reads the whole ledger */
@@ -65,11 +70,12 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
 
   /** @param toResult what a retried request is told */
   async #create(
-    { count, hasQuotas, oneCopyIsEnough = false, purpose = USER_PURPOSE }: Omit<ObjectPlan, 'make'>,
+    plan: Omit<ObjectPlan, 'make'>,
     make: (ids: readonly HsmKeyId[]) => Promise<CreatedKey[]>,
     call: Call,
     toResult?: (ids: readonly HsmKeyId[]) => CompletionResult,
   ): Promise<readonly HsmKeyId[]> {
+    const { count, hasQuotas, sources, oneCopyIsEnough = false, purpose = USER_PURPOSE } = plan;
     this.options.requireWritable();
     using claim = this.options.keyUsers.claim(call.deadline);
     const generate: GenerateAll = async (ids) => {
@@ -84,7 +90,8 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     );
     const ids = prepared.keys.map(({ id }) => id);
     if (hasQuotas) await this.#admit(prepared, purpose);
-    await this.#commit(prepared, claim, () => [completionPart(call, toResult?.(ids))]);
+    const done = (): CommitPart[] => [completionPart(call, toResult?.(ids))];
+    await this.#commit(prepared, claim, { sources, done });
     return ids;
   }
 
@@ -103,13 +110,16 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
   async #commit(
     { keys, settled }: PreparedKeys,
     claim: UserClaim,
-    done: () => CommitPart[] = () => [],
+    { sources = [], done = () => [] }: CommitOptions = {},
   ): Promise<void> {
     const { store, ledger } = this.options;
     let revision = 0;
     try {
       const parts = keys.map(({ part }) => part);
-      revision = await claim.commit(() => store.commit(joinParts(...parts, ...done())));
+      revision = await claim.commit(async () => {
+        if (!(await ledger.areLive(sources))) throw new KeyspanError('HsmKeyNotFound');
+        return await store.commit(joinParts(...parts, ...done()));
+      });
     } catch (error) {
       for (const key of keys) key.abandon();
       throw error;

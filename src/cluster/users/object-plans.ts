@@ -56,6 +56,8 @@ export interface ObjectPlan extends Pick<
 > {
   readonly count: number;
   readonly purpose?: string | undefined;
+  /** the token keys from which it is derived, unwrapped or copied */
+  readonly sources?: readonly HsmKeyId[] | undefined;
   /** has one HSM create the objects, in the user's session */
   readonly make: CallStep<{ names: readonly ObjectIds[]; stamp: number }, CreatedKey[]>;
 }
@@ -71,7 +73,8 @@ export function planObject<Op extends CreateOperation>(
     const fields = { ...rest, isSession, key: { ...key, ...name }, stamp };
     return [await session.run(operation, fields as unknown as HsmFields<Op>, call, ...from)];
   };
-  return { isSession, count: 1, oneCopyIsEnough, hasQuotas, purpose, make };
+  const sources = from.flatMap((id) => (id === undefined || session.sessionKeys.has(id) ? [] : id));
+  return { isSession, count: 1, oneCopyIsEnough, hasQuotas, purpose, sources, make };
 }
 
 /** The public key comes first. Both keys become live together. */

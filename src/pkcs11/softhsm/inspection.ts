@@ -137,19 +137,30 @@ async function withSession<T>(
   work: (session: TokenSession) => Promise<T>,
   flags: number = CKF.SERIAL_SESSION,
 ): Promise<T> {
+  const session = await openSession(partition, flags);
+  try {
+    return await work(session);
+  } finally {
+    await session.client.close();
+  }
+}
+
+async function openSession(partition: Partition, flags: number): Promise<TokenSession> {
   let handles = 0;
   const context = { version: 1, newHandle: () => (handles += 1), budget: { bytes: 0 } } as const;
   const client = new TokenClient(partition, context);
   try {
-    const session = await client.open({
+    return await client.open({
       id: 0,
       call: 'C_OpenSession',
       args: [partition.slot, flags],
       body: encodeCall('C_OpenSession', (writer) => writer.u64(flags)),
     });
-    return await work(session);
-  } finally {
+  } catch (error) {
     await client.close();
+    // the token was being initialized, which ends all sessions
+    if (client.isOver && partition.info) return await openSession(partition, flags);
+    throw error;
   }
 }
 

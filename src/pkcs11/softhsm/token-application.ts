@@ -126,8 +126,9 @@ export class TokenApplication {
 
   #findSession(handle: number): TokenSession {
     const session = this.sessions.get(handle);
-    if (session && !session.client.isOver) return session;
-    if (session) this.#drop(session.client);
+    if (session?.client.isOver) this.#drop(session.client);
+    // a session that is being closed leaves its client first
+    else if (session?.client.sessions.has(session)) return session;
     throw fail('SESSION_HANDLE_INVALID');
   }
 

@@ -249,7 +249,9 @@ export class TokenClient {
         : instance.call(request.body, handles, { timeoutMs }));
       if (!outcome.changes) return outcome;
       const knowsPins = !instance.hasOldPins;
-      await this.partition.commit(mount, outcome.changes);
+      const used = effect === 'create' ? objects : [];
+      const sources = used.flatMap((handle) => this.objects.findFile(handle) ?? []);
+      await this.partition.commit(mount, outcome.changes, sources);
       if (knowsPins) instance.pins = mount.files.get(TOKEN_FILE);
       return outcome;
     } catch (error) {

@@ -6,7 +6,7 @@ import { kemClient, ML_KEM } from '../pkcs11/kem-client.js';
 import { aesKey, template } from '../pkcs11/p11-fixture.js';
 import { P256 } from '../pkcs11/softhsm-fixture.js';
 import { change, type Table } from './operations.js';
-import { call, calling, inProgram } from './p11-calls.js';
+import { call, calling, inProgram, type P11Operation } from './p11-calls.js';
 import type { P11Scene } from './p11-scene.js';
 import { DESTROY_KEY, LOG_OUT } from './p11-tables.js';
 import { RESTORE } from './saved-states.js';
@@ -31,11 +31,14 @@ const DESTROY_PRIVATE_KEY = call('main', 'C_DestroyObject', ({ session }) => [
   prepared.privateKey,
 ]);
 
-/**
- * A restore that removes the key pair is left out, because it is known not to end as a serial order
- * would: a key that is being derived from the pair is committed afterwards, and stays.
- */
-const AGAINST_KEY_PAIR = [LOG_OUT, DESTROY_PRIVATE_KEY];
+const AGAINST_KEY_PAIR = [LOG_OUT, DESTROY_PRIVATE_KEY, RESTORE];
+
+/** A key that was made from the pair used to outlive the restore that removed the pair. */
+const pairWithRestore = (...operations: P11Operation[]): Table<P11Scene>['regressions'] =>
+  operations.flatMap((operation) => [
+    [operation, RESTORE, 'call of store commit ledger #1'],
+    [RESTORE, operation, 'call of store commit user-table #1'],
+  ]);
 
 export const NEW_OBJECTS: Table<P11Scene> = {
   name: 'new objects',
@@ -75,6 +78,23 @@ const ECDH: P11Mechanism = {
   },
 };
 
+const DERIVE = call('main', 'C_DeriveKey', ({ session }) => [
+  session,
+  ECDH,
+  prepared.privateKey,
+  SHARED_SECRET,
+]);
+/** It has its return value inside the reply, which `derive` checks. */
+const DERIVE_2 = calling(
+  ['C_DeriveKey2'],
+  change(
+    'main calls C_DeriveKey2',
+    inProgram('main', ({ client }, session) =>
+      client.derive(session, ECDH, prepared.privateKey, SHARED_SECRET),
+    ),
+  ),
+);
+
 export const DERIVED_KEYS: Table<P11Scene> = {
   name: 'derived keys',
   async prepare({ programs: { main } }) {
@@ -84,26 +104,25 @@ export const DERIVED_KEYS: Table<P11Scene> = {
     });
     Object.assign(prepared, pair);
   },
-  operations: [
-    call('main', 'C_DeriveKey', ({ session }) => [
-      session,
-      ECDH,
-      prepared.privateKey,
-      SHARED_SECRET,
-    ]),
-    // this one has its return value inside the reply, which `derive` checks
-    calling(
-      ['C_DeriveKey2'],
-      change(
-        'main calls C_DeriveKey2',
-        inProgram('main', ({ client }, session) =>
-          client.derive(session, ECDH, prepared.privateKey, SHARED_SECRET),
-        ),
-      ),
-    ),
-  ],
+  operations: [DERIVE, DERIVE_2],
   against: AGAINST_KEY_PAIR,
+  regressions: pairWithRestore(DERIVE, DERIVE_2),
 };
+
+const ENCAPSULATE = call('main', 'C_EncapsulateKey', ({ session }) => [
+  session,
+  ML_KEM,
+  prepared.publicKey,
+  SHARED_SECRET,
+  prepared.ciphertext.length,
+]);
+const DECAPSULATE = call('main', 'C_DecapsulateKey', ({ session }) => [
+  session,
+  ML_KEM,
+  prepared.privateKey,
+  SHARED_SECRET,
+  prepared.ciphertext,
+]);
 
 export const ENCAPSULATED_KEYS: Table<P11Scene> = {
   name: 'encapsulated keys',
@@ -114,21 +133,7 @@ export const ENCAPSULATED_KEYS: Table<P11Scene> = {
     await main.client.destroy(main.sessions[0], secret);
     Object.assign(prepared, pair, { ciphertext });
   },
-  operations: [
-    call('main', 'C_EncapsulateKey', ({ session }) => [
-      session,
-      ML_KEM,
-      prepared.publicKey,
-      SHARED_SECRET,
-      prepared.ciphertext.length,
-    ]),
-    call('main', 'C_DecapsulateKey', ({ session }) => [
-      session,
-      ML_KEM,
-      prepared.privateKey,
-      SHARED_SECRET,
-      prepared.ciphertext,
-    ]),
-  ],
+  operations: [ENCAPSULATE, DECAPSULATE],
   against: AGAINST_KEY_PAIR,
+  regressions: pairWithRestore(ENCAPSULATE, DECAPSULATE),
 };

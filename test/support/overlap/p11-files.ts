@@ -5,6 +5,7 @@ import {
   LOG_IN_BY_NAME,
   ONE_KEY,
   ONE_PROGRAM,
+  ONE_SOFTHSM_PROGRAM,
   SEARCHES,
   SESSIONS,
 } from './p11-tables.js';
@@ -14,7 +15,7 @@ export const P11_TABLES = {
   cloudhsm: [SEARCHES, ONE_PROGRAM, ONE_KEY, createPinTable(LOG_IN_BY_NAME)],
   creations: [SESSIONS, NEW_OBJECTS, DERIVED_KEYS, ENCAPSULATED_KEYS],
   softhsm: [
-    { ...ONE_PROGRAM, regressions: [] },
+    ONE_SOFTHSM_PROGRAM,
     ONE_KEY,
     TOKEN_PINS,
     SESSIONS,

@@ -90,6 +90,11 @@ export const ONE_PROGRAM: Table<P11Scene> = {
   regressions: [[SESSION_KEY, LOG_OUT, 'answer to HSM key-generate #1']],
 };
 
+export const ONE_SOFTHSM_PROGRAM: Table<P11Scene> = {
+  ...ONE_PROGRAM,
+  regressions: [[SEARCH, CLOSE_ALL, 'call of HSM partition-call #1']],
+};
+
 /** the sessions that operations have opened in this trial */
 const opened: number[] = [];
 

@@ -68,12 +68,7 @@ const DELETE_HSMS: ClusterOperation = change(
 const DELETE_CLUSTER: ClusterOperation = change(
   'DeleteCluster',
   (scene) => scene.call('DeleteCluster'),
-  {
-    actions: ['cloudhsm:DeleteCluster'],
-    continues: true,
-    // while another request is deleting the cluster
-    conflicts: ['CloudHsmInvalidRequestException'],
-  },
+  { actions: ['cloudhsm:DeleteCluster'], continues: true },
 );
 
 const FIRST_HSM: Table<ClusterScene> = {
@@ -112,6 +107,12 @@ const CLUSTER_SETTINGS: Table<ClusterScene> = {
   ],
 };
 
+const CREATE_HSM: ClusterOperation = change(
+  'CreateHsm',
+  (scene) => scene.call('CreateHsm', { AvailabilityZone: `${scene.endpoints.region}a` }),
+  { actions: ['cloudhsm:CreateHsm'], continues: true },
+);
+
 const NEW_HSM: Table<ClusterScene> = {
   name: 'CreateHsm',
   // only waits, because the request is answered before its HSM has started
@@ -120,14 +121,9 @@ const NEW_HSM: Table<ClusterScene> = {
       (await describeCluster(endpoints, id)).Hsms.map((hsm: Answer) => hsm.State);
     await expect.poll(listStates).not.toContain('CREATE_IN_PROGRESS');
   },
-  operations: [
-    change(
-      'CreateHsm',
-      (scene) => scene.call('CreateHsm', { AvailabilityZone: `${scene.endpoints.region}a` }),
-      { actions: ['cloudhsm:CreateHsm'], continues: true },
-    ),
-  ],
+  operations: [CREATE_HSM],
   against: [DELETE_CLUSTER],
+  regressions: [[DELETE_CLUSTER, CREATE_HSM, 'call of store commit cluster #1']],
 };
 
 export const CLUSTER_TABLES = [NEW_HSM, FIRST_HSM, CLUSTER_SETTINGS];

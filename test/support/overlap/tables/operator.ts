@@ -20,13 +20,14 @@ async function describeTokens({ endpoints }: AccountScene): Promise<object[]> {
   return described;
 }
 
+const CREATE_TOKEN = request('operator', 'TokenCreate', TOKEN);
+const SEED_TOKEN = request('operator', 'TokenSeed', { tokens: [TOKEN] });
+
 const NEW_TOKEN: Table<AccountScene> = {
   name: 'a free token label',
   observe: describeTokens,
-  operations: [
-    request('operator', 'TokenCreate', TOKEN),
-    request('operator', 'TokenSeed', { tokens: [TOKEN] }),
-  ],
+  operations: [CREATE_TOKEN, SEED_TOKEN],
+  regressions: [[CREATE_TOKEN, SEED_TOKEN, 'answer to store commit ledger #2']],
 };
 
 const DELETE_TOKEN = request('operator', 'TokenDelete', ({ serial }) => ({ serial }));
