@@ -2,9 +2,9 @@
 # May the old cluster go? Compares two AWS CloudHSM clusters, and tries each KMS key of their key store.
 # "Comparing two clusters" in Keyspan's docs/guides/review-a-cluster.md explains it.
 #
-#     bash compare-clusters.sh OLD NEW [STORE]              may OLD go?
-#     bash compare-clusters.sh --before-move NEW STORE      may the key store move to NEW?
-#     bash compare-clusters.sh --try CLUSTER [STORE]        does each KMS key work on CLUSTER?
+#     bash compare-clusters.sh OLD NEW [STORE]                  may OLD go?
+#     bash compare-clusters.sh --before-move NEW STORE [OLD]    may the key store move to NEW?
+#     bash compare-clusters.sh --try CLUSTER [STORE]            does each KMS key work on CLUSTER?
 #
 # The exit code is 0 for yes, 1 for no, and 2 after an error. The script changes nothing in AWS, and writes key-trials.json here.
 # It needs Linux, jq, the AWS CLI, and a cloudhsm-cli that is configured for the clusters.
@@ -16,8 +16,12 @@
 # ARNs, users' names, keys' references and HSMs' ids. Accepting a KMS key waives its trial, but never missing material. Accepting a
 # user does not accept that user's keys. A name that matches nothing is an error.
 #
-# With --before-move, GIVE_UP_KEYS names the KMS keys that may move without their material. They stop working.
+# With --before-move, GIVE_UP_KEYS names the KMS keys that may move without their material. They stop working. If you name OLD, the
+# script also logs in there, and lists what differs.
 # shellcheck disable=SC2016 # the variables in single quotes are jq's
+case ${BASH_VERSION:-0.0} in
+  [0-3].* | 4.[0-3].*) echo "compare-clusters.sh needs bash 4.4 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 2 ;;
+esac
 set -Eeuo pipefail
 export AWS_PAGER=
 unset CLOUDHSM_ROLE CLOUDHSM_PIN
@@ -27,11 +31,18 @@ PAGE_SIZE=${PAGE_SIZE:-100}
 ACCEPT=${ACCEPT:-}
 GIVE_UP_KEYS=${GIVE_UP_KEYS:-}
 
+# Requests with an unknown answer are repeated for this many seconds.
+RETRY_TIME=60
+if [[ ${WAIT_TIMEOUT:-} =~ ^[1-5]?[0-9]$ ]]; then RETRY_TIME=$WAIT_TIMEOUT; fi
+
+STEP='reading its arguments'
 stop() {
-  printf '%s\n' "$@" 'Stopped without an answer.' >&2
+  printf '%s\n' "$@" ${STEP:+"Stopped without an answer, while $STEP. Remove the cause, and repeat the command."} >&2
   exit 2
 }
-trap 'stop "Line $LINENO of the script has failed."' ERR
+trap 'stop "A command of the script has failed."' ERR
+# optionally COMMAND…: where the command would stop the script, it only fails
+optionally() (STEP='' && "$@")
 
 # object MESSAGE: reports something that makes the answer no
 object() {
@@ -119,21 +130,56 @@ attempt() {
   return "$status"
 }
 stop_after_call() { stop "$(jq -Rr "$DEFINITIONS printable" "$WORK/output" "$WORK/errors")" "$@"; }
-# Older versions of the AWS CLI ignore these two variables.
+# runbook_classify STATUS ERRORS: prints "succeeded", "refused CODE" or "unknown CODE" for a run of the AWS CLI. CODE may be empty.
+# A caller's RUNBOOK_UNSURE_CODE counts as unknown too. runbook.sh and compare-clusters.sh can each run alone, so both have this function.
+runbook_classify() {
+  local code word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
+  local unsure='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout|^(Unavailable|408|429|5[0-9][0-9])$'
+  local lost='connect to (the endpoint|proxy)|(Connect|Read) timeout on endpoint|Connection (was closed|reset|aborted|broken)|EOF occurred'
+  if (($1 == 0)); then echo succeeded && return 0; fi
+  # After the colours, these are the CLI's formats: legacy and enhanced, json, yaml, text, and table in its two layouts.
+  code=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
+    -e "s/.*An error occurred \($word\).*/\1/p" \
+    -e "s/.*\"Code\": *\"$word\".*/\1/p" \
+    -e "s/^Code: '?$word.*/\1/p" \
+    -e "s/^$word$tab.*/\1/p" \
+    -e "s/^\| *Code *\| *$word *\|\$/\1/p" \
+    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -m 1 -vxE 'Code|Message') || true
+  if [[ -z $code ]]; then
+    if [[ $2 =~ $lost ]]; then echo unknown; else echo refused; fi
+  elif [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then
+    echo "unknown $code"
+  else
+    echo "refused $code"
+  fi
+}
+# attempt_aws WORD…: repeats the request while its answer is unknown, and sets ERROR_CODE. Requests that fail in a row share one deadline.
 attempt_aws() {
-  attempt aws "$@" --output json ${AWS_REGION:+--region "$AWS_REGION"} ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}
+  local status result
+  while true; do
+    status=0
+    # Older versions of the AWS CLI ignore these two variables.
+    attempt aws "$@" --output json ${AWS_REGION:+--region "$AWS_REGION"} ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"} || status=$?
+    read -r result ERROR_CODE <<< "$(runbook_classify "$status" "$(< "$WORK/errors")")"
+    if [[ $result != unknown ]]; then RETRY_DEADLINE='' && return "$status"; fi
+    RETRY_DEADLINE=${RETRY_DEADLINE:-$((SECONDS + RETRY_TIME))}
+    ((SECONDS < RETRY_DEADLINE)) || return "$status"
+    echo "aws $1 $2 has failed (${ERROR_CODE:-no answer}). Trying again." >&2
+    sleep 2
+  done
 }
 call_aws() { attempt_aws "$@" || stop_after_call "aws $* has failed."; }
-aws_error_code() { sed -n 's/.*An error occurred (\([A-Za-z0-9.]*\)).*/\1/p' "$WORK/errors"; }
 attempt_hsm() { attempt cloudhsm-cli "$@" && grep -q '"error_code": *0' "$WORK/output"; }
-call_hsm() { attempt_hsm "$@" || stop_after_call "cloudhsm-cli $* has failed."; }
+# call_hsm WORD…: tries twice, because without a login it cannot lock a user
+call_hsm() { attempt_hsm "$@" || { sleep 1 && attempt_hsm "$@"; } || stop_after_call "cloudhsm-cli $* has failed."; }
 # call_hsm_as CLUSTER ROLE USER WORD…
 call_hsm_as() {
-  local variable
+  local variable hint=''
   variable=$(name_password "$1" "$3")
+  if [[ $1 == "$NEW" && $variable != NEW_* ]]; then hint="If the password differs in $1, export NEW_$variable."; fi
   CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1" || stop_after_call \
     "cloudhsm-cli $4 $5 has failed for $3 in $1." \
-    "If the login has failed, check $variable before you try again, because wrong passwords lock a user."
+    "If the login has failed, check $variable before you try again, because wrong passwords lock a user." ${hint:+"$hint"}
 }
 # read_output FILTER [OPTION…]: unlike plain jq, it fails if the output is empty
 read_output() { jq -rn "${@:2}" "$DEFINITIONS input | $1" "$WORK/output"; }
@@ -147,8 +193,8 @@ read_cluster() {
   read_output '.Clusters[] | select(.ClusterId == $id) | "\(.State | word) \(.HsmType | word)"' --arg id "$1" > "$WORK/$1.state"
   read_output '.Clusters[] | select(.ClusterId == $id) | .Hsms[] | "\(.HsmId | word) \(.State | word)"' --arg id "$1" > "$WORK/$1.hsms"
   while read -r id _; do note_name "$id"; done < "$WORK/$1.hsms"
-  if grep -q ' ACTIVE$' "$WORK/$1.hsms"; then read_users "$1"; fi
 }
+has_active_hsm() { grep -q ' ACTIVE$' "$WORK/$1.hsms"; }
 # AWS does not synchronize users, so an HSM that is out of service may have users and keys that the others lack, or lack theirs.
 check_hsms() {
   local cluster_state id state
@@ -162,11 +208,16 @@ check_hsms() {
   [[ $cluster_state == ACTIVE ]] || object "Unsound: $1, whose state is $cluster_state. It must be ACTIVE."
 }
 
+# on_old_cluster COMMAND…: a move does not depend on the old cluster, so a failure there only leaves things unchecked
+on_old_cluster() { if [[ $QUESTION == move ]]; then optionally "$@" || true; else "$@"; fi; }
+
 # Users
 
-# read_users CLUSTER: writes $WORK/CLUSTER.users, with lines of "NAME ROLE STATE"
+# read_users CLUSTER: writes $WORK/CLUSTER.users, with lines of "NAME ROLE STATE", if the cluster has an active HSM
 read_users() {
   local name
+  read_cluster "$1"
+  has_active_hsm "$1" || return 0
   call_hsm user list --cluster-id "$1"
   read_output '.data.users[] | select(.role != "internal(APPLIANCE_USER)")
     | (.locked | tostring) as $locked | (.mfa | if type == "array" then map(.status) else [null] end) as $factors | [
@@ -185,7 +236,7 @@ read_users() {
   [[ -s $WORK/$1.users ]] || stop "user list shows no user in $1."
   while read -r name _; do note_name "$name"; done < "$WORK/$1.users"
 }
-is_running() { [[ -e $WORK/$1.users ]]; }
+is_running() { [[ -s $WORK/$1.users ]]; }
 # has_user CLUSTER NAME ROLE
 has_user() { grep -qi "^$2 $3 " "$WORK/$1.users"; }
 # name_password CLUSTER USER: prints the name of the variable that has the password
@@ -246,9 +297,6 @@ compare_users() {
     object_unless_accepted "$name" Missing "the $role $name."
     is_accepted "$name" || advise_user "$name" "$role" "$state"
   done < "$WORK/$OLD.users"
-  while read -r name role _; do
-    has_user "$OLD" "$name" "$role" || echo "Only in the new cluster: the $role $name."
-  done < "$WORK/$NEW.users"
 }
 # A lock in the old cluster hides only a crypto-user's keys, which compare_keys reports. An admin who is locked in both has lost nothing.
 check_users() {
@@ -379,7 +427,7 @@ describe_kms_key() {
       | if .CustomKeyStoreId == $store then "\($arn) \(.KeyState | word)"
         elif (.CustomKeyStoreId | word | startswith("cks-")) or .Origin == "AWS_KMS" or .Origin == "EXTERNAL" then "\($arn) Elsewhere"
         else "\($arn) UnknownKeyStore" end' --arg store "$STORE" --arg arn "$1"
-  elif [[ $(aws_error_code) == AccessDeniedException ]]; then
+  elif [[ $ERROR_CODE == AccessDeniedException ]]; then
     echo "$1 AccessDeniedException"
   else
     stop_after_call "aws kms describe-key has failed for $1."
@@ -405,12 +453,15 @@ list_kms_keys() {
 # is_in_doubt STATE: whether it is unknown if the key is in the store
 is_in_doubt() { [[ $1 == AccessDeniedException || $1 == UnknownKeyStore ]]; }
 # list_material CLUSTER ADMIN: writes $WORK/CLUSTER.material, with lines of "ARN REFERENCE", unless ADMIN is empty.
+# It also writes $WORK/CLUSTER.labels, with a line of "REFERENCE LABEL" for every key.
 # KMS labels each key's material with its ARN. AWS's page on filters requires a crypto-user, so this lists all keys.
 list_material() {
   [[ -n $2 ]] || return 0
   list_keys "$1" admin "$2"
   jq -r '.[] | select(.attributes["label"] // "" | test("\\Aarn:[a-z-]+:kms:[A-Za-z0-9:/-]+\\z"))
     | "\(.attributes["label"]) \(."key-reference")"' "$WORK/$1.keys" > "$WORK/$1.material"
+  jq -r "$DEFINITIONS"'.[] | "\(."key-reference") \(.attributes["label"] // "" | tojson | printable)"' "$WORK/$1.keys" |
+    LC_ALL=C sort > "$WORK/$1.labels"
 }
 is_listed() { [[ -e $WORK/$1.material ]]; }
 # find_material CLUSTER ARN: prints the references that have this label
@@ -424,15 +475,21 @@ lacks_material() {
   [[ -z $copies ]] || { [[ -n $originals ]] && grep -qvxF "$copies" <<< "$originals"; }
 }
 report_missing_material() {
-  local reference
+  local reference originals
+  originals=$(find_material "$OLD" "$1")
   if [[ -n ${GIVEN_UP[$1]:-} ]]; then
-    echo "Given up: $1, which will not work on $NEW. The script has not looked for its material elsewhere."
+    echo "Given up: $1, which will not work on $NEW."
+    if [[ -n $originals ]]; then echo "  $OLD still has its material."; else echo '  The script has not looked for it in backups.'; fi
     LOSS=', without the keys that you have given up'
     return
   fi
   object "Missing: the material of $1."
-  if [[ $QUESTION == move ]]; then echo "$1" >> "$WORK/lost-keys"; fi
-  for reference in $(find_material "$OLD" "$1"); do
+  if [[ -n $originals ]]; then
+    echo "  $OLD still has it, so it only needs to be copied."
+  elif [[ $QUESTION == move ]]; then
+    echo "$1" >> "$WORK/lost-keys"
+  fi
+  for reference in $originals; do
     advise_copy admin "$OLD_ADMIN" "$NEW_ADMIN" key replicate --filter "key-reference=$reference"
   done
 }
@@ -460,7 +517,7 @@ try_kms_key() {
       echo "$arn working" >> "$WORK/trials"
       return
     fi
-    reason=$(aws_error_code)
+    reason=$ERROR_CODE
     [[ -n $reason ]] || stop_after_call "aws kms generate-data-key-without-plaintext has failed for $arn."
   fi
   # Without its material, a key fails with this error, and later becomes Unavailable. Both have other causes too.
@@ -531,7 +588,7 @@ check_without_store() {
 check_store() {
   list_kms_keys
   list_material "$NEW" "$NEW_ADMIN"
-  list_material "$OLD" "$OLD_ADMIN"
+  on_old_cluster list_material "$OLD" "$OLD_ADMIN"
   if [[ ! -s $WORK/kms-keys && -s $WORK/$NEW.material ]]; then
     object "Not seen: any KMS key of $STORE, although $NEW has the material of some."
   fi
@@ -547,6 +604,63 @@ check_store() {
     object "Not tried: the KMS keys of $STORE, which is $STORE_STATE and uses $STORE_CLUSTER. It must be connected to $NEW."
     check_material
   fi
+}
+
+# What differs between the clusters. This list does not change the answer.
+
+list_different_users() {
+  local name role
+  while read -r name role _; do
+    has_user "$NEW" "$name" "$role" || echo "Only in the old cluster: the $role $name."
+  done < "$WORK/$OLD.users"
+  while read -r name role _; do
+    if has_user "$OLD" "$name" "$role"; then continue; fi
+    echo "Only in the new cluster: the $role $name."
+    [[ $role != admin ]] || echo '  Any admin can log in there, and take over kmsuser. If this one was deleted after the backup, delete it again.'
+  done < "$WORK/$NEW.users"
+}
+# read_quorums CLUSTER
+read_quorums() {
+  call_hsm quorum token-sign list-quorum-values --cluster-id "$1"
+  read_output '.data | objects' --exit-status > "$WORK/$1.quorums"
+}
+list_different_quorums() {
+  if ! optionally read_quorums "$OLD" || ! optionally read_quorums "$NEW"; then echo 'Not checked: the quorum values.' && return 0; fi
+  jq -rs "$DEFINITIONS"'. as [$old, $new] | $old + $new | keys[] | select($old[.] != $new[.])
+    | "Different: the quorum value of the service \(word) is \($old[.] | tostring | word) in the old cluster, "
+      + "and \($new[.] | tostring | word) in the new one."' "$WORK/$OLD.quorums" "$WORK/$NEW.quorums"
+}
+# The new cluster's own material of KMS keys is left to list_leftover_material.
+list_different_keys() {
+  LC_ALL=C comm -23 "$WORK/$OLD.labels" "$WORK/$NEW.labels" | sed 's/.*/Only in the old cluster: the key &./'
+  LC_ALL=C comm -13 "$WORK/$OLD.labels" "$WORK/$NEW.labels" | sed '/^[^ ]* "arn:[a-z-]*:kms:/d; s/.*/Only in the new cluster: the key &./'
+}
+# KMS deletes material only in the cluster to which it is connected.
+list_leftover_material() {
+  awk 'FILENAME == ARGV[1] { listed[$1]; next }
+    !($1 in listed) { print "Left over in the new cluster: the key " $2 ", the material of " $1 ", which KMS does not list."; found = 1 }
+    END { if (found) print "  If that KMS key is deleted, follow \"How to delete orphaned key material\" in the KMS guide." }' \
+    "$WORK/arns" "$WORK/$NEW.material"
+}
+list_differences() {
+  local other=${OLD:-$STORE_CLUSTER}
+  if is_running "$OLD"; then
+    list_different_users
+    list_different_quorums
+  else
+    echo "Not checked: the users and quorum values of $other. $NEW has the admins of its backup, even if they were deleted since."
+  fi
+  # Without a key store, no admin lists the keys, and compare_keys has reported them.
+  [[ -n $STORE ]] || return 0
+  if is_listed "$OLD" && is_listed "$NEW"; then list_different_keys; else echo "Not checked: whether $NEW has every key of $other."; fi
+  if is_listed "$NEW"; then list_leftover_material; fi
+}
+print_differences() {
+  list_differences > "$WORK/differences"
+  [[ -s $WORK/differences ]] || echo 'Nothing that was compared.' > "$WORK/differences"
+  printf '\n%s\n' 'What differs between the two clusters:'
+  cat "$WORK/differences"
+  echo 'Passwords, second factors and approval keys are not compared. The new cluster has those of its backup.'
 }
 
 # The backups that may have missing material
@@ -601,6 +715,23 @@ print_backups() {
   echo "  CLUSTER=$NEW NEW_CLUSTER=$NEW STORE=$STORE BACKUP=$backup bash $(printf %q "$(dirname "$0")/key-store-runbook.sh") recover"
 }
 
+# Whether the store's present cluster is known to be no source for the material in $WORK/lost-keys
+is_lost_there() {
+  # AWS does not document that an admin's list has the keys of kmsuser, so a list without any of them proves nothing.
+  if [[ $STORE_CLUSTER == "$NEW" || ($OLD == "$STORE_CLUSTER" && -s $WORK/$OLD.material) ]]; then return 0; fi
+  optionally read_cluster "$STORE_CLUSTER" && ! has_active_hsm "$STORE_CLUSTER"
+}
+advise_on_lost_keys() {
+  print_backups
+  if is_lost_there; then
+    echo "If no HSM or backup has the material of one of these KMS keys, name the key in GIVE_UP_KEYS. Its ciphertexts stay unreadable."
+    sed 's/^/  /' "$WORK/lost-keys"
+  else
+    echo "Not checked: whether $STORE_CLUSTER still has the missing material. If one of its HSMs answers, export the password of one of"
+    echo "its admins, and run the runbook's stage prepare, which copies it. Otherwise, see \"Moving after a disaster\" in the runbook's reference."
+  fi
+}
+
 # The answer
 
 print_commands() {
@@ -611,10 +742,7 @@ print_commands() {
 print_answer() {
   echo
   [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
-  if [[ -s $WORK/lost-keys ]]; then
-    print_backups
-    echo "If no HSM or backup has a KMS key's material, name the key in GIVE_UP_KEYS. Its ciphertexts stay unreadable."
-  fi
+  if [[ -s $WORK/lost-keys ]]; then advise_on_lost_keys; fi
   [[ $QUESTION == move || -z $GIVE_UP_KEYS ]] || echo 'Note: GIVE_UP_KEYS applies only to a move, and has changed nothing here.'
   [[ $QUESTION != go ]] || echo "AWS's CLI cannot list stored certificates. If you use certificate storage, compare those with PKCS #11."
   case $QUESTION-$ANSWER in
@@ -627,20 +755,17 @@ print_answer() {
   esac
 }
 
-USAGE='Usage: compare-clusters.sh OLD NEW [STORE] | --before-move NEW STORE | --try CLUSTER [STORE]'
-(($# == 2 || $# == 3)) || stop "$USAGE"
+USAGE='Usage: compare-clusters.sh OLD NEW [STORE] | --before-move NEW STORE [OLD] | --try CLUSTER [STORE]'
+(($# == 2 || $# == 3)) || [[ $# == 4 && $1 == --before-move ]] || stop "$USAGE"
 OLD=''
 NEW=$2
 STORE=${3:-}
 case $1 in
-  --before-move) QUESTION=move ;;
+  --before-move) QUESTION=move OLD=${4:-} ;;
   --try) QUESTION=try ;;
-  *)
-    QUESTION=go
-    OLD=$1
-    [[ $OLD =~ ^cluster-[a-z0-9]+$ && $OLD != "$NEW" ]] || stop "$USAGE"
-    ;;
+  *) QUESTION=go OLD=$1 ;;
 esac
+[[ ($QUESTION != go && -z $OLD) || ($OLD =~ ^cluster-[a-z0-9]+$ && $OLD != "$NEW") ]] || stop "$USAGE"
 [[ $NEW =~ ^cluster-[a-z0-9]+$ && $STORE =~ ^(cks-[a-z0-9]+)?$ ]] || stop "$USAGE"
 [[ $QUESTION != move || -n $STORE ]] || stop "$USAGE"
 for setting in CALL_TIMEOUT PAGE_SIZE; do
@@ -659,16 +784,24 @@ LOSS=''
 [[ $QUESTION == move ]] || rm -f key-trials.json
 
 read_accepted
-read_cluster "$NEW"
+STEP='reading the clusters and their users'
+read_users "$NEW"
 is_running "$NEW" || stop "$NEW has no active HSM, or is not in this region."
-if [[ $QUESTION == go ]]; then read_cluster "$OLD"; fi
+if [[ -n $OLD ]]; then on_old_cluster read_users "$OLD"; fi
 OLD_ADMIN=$(find_admin "$OLD")
 NEW_ADMIN=$(find_admin "$NEW")
+STEP='looking for the key store'
 find_store
+STEP='comparing the users and their keys'
 if [[ $QUESTION != try ]]; then check_hsms "$NEW"; fi
 if [[ $QUESTION == go ]]; then compare_clusters; fi
+STEP='checking the KMS keys'
 if [[ -n $STORE ]]; then check_store; else check_without_store; fi
+STEP='listing the differences'
+if [[ $QUESTION == go || ($QUESTION == move && $STORE_CLUSTER != "$NEW") ]]; then print_differences; fi
+STEP='checking ACCEPT'
 check_accepted
+STEP='printing the answer'
 print_commands
 print_answer
 [[ $ANSWER == yes ]] || exit 1

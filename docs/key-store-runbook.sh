@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A runbook for an AWS CloudHSM cluster that backs a KMS key store. docs/tutorials/a-key-store-runbook.md explains it.
 # It needs Linux, the AWS CLI, cloudhsm-cli, configure-cli, openssl and jq, and runbook.sh and compare-clusters.sh beside it.
+case ${BASH_VERSION:-0.0} in
+  [0-3].* | 4.[0-3].*) echo "key-store-runbook.sh needs bash 4.4 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 2 ;;
+esac
 set -Eeuo pipefail
 shopt -s inherit_errexit
 
@@ -21,10 +24,15 @@ retire   CLUSTER [NEW_CLUSTER] [ACCEPT]         DELETES the old cluster, if the 
 recover  CLUSTER BACKUP [STORE] [REFERENCES]    copies lost key material from a backup into the cluster
 
 Run all stages in one folder, where they keep keys, certificates and ids. After an interruption, run the same stage again.
+To call off a replacement, run retire with the two clusters swapped.
 The script asks for the passwords that it needs, unless you export PASSWORD_OF_NAME, with the name in capitals.
 The exit code is 0 for success, 1 if a comparison says no, and 2 after an error.'
 STAGES=' ca cluster admins store keys restore prepare move gate retire recover '
 SIGNALS=(INT TERM HUP QUIT PIPE)
+# for how many seconds KMS may show a key store's earlier state
+STALE_TIME=300
+# After a move, the script tries at most this many keys until one works.
+KEYS_TO_TRY=25
 
 stop() {
   printf '%s\n' "$@" >&2
@@ -43,14 +51,18 @@ done
 
 # shellcheck source=SCRIPTDIR/runbook.sh
 source "$SCRIPTS/runbook.sh"
-declare -F runbook_retry > /dev/null || stop "$SCRIPTS/runbook.sh is older than this script. Copy both from the same release."
+declare -F runbook_classify > /dev/null || stop "$SCRIPTS/runbook.sh is older than this script. Copy both from the same release."
 # Exit code 1 is reserved for a comparison that says no.
 fail() { stop "$@"; }
 # Older versions of the AWS CLI ignore these two variables.
 aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}; }
 
-# request COMMAND…: during an outage, AWS's transient errors must not stop the script
-request() { if [[ -n $OUTAGE ]]; then runbook_retry "$@"; else "$@"; fi; }
+# read_aws WORD…: for a request that changes nothing, and can therefore always be repeated
+read_aws() { runbook_retry aws "$@"; }
+# find_result STATUS: classifies the request whose errors are in $WORK/errors
+find_result() { runbook_classify "$1" "$(< "$WORK/errors")"; }
+# step TEXT: says what the script is doing, for the message of a stop. A file carries it out of subshells.
+step() { echo "$1" > "$WORK/step"; }
 # note_result KIND TEXT: adds a line to what the stage prepare lists as "proved" or "untested"
 note_result() { echo "  - $2" >> "$WORK/$1"; }
 
@@ -80,6 +92,15 @@ check_variables() {
   check_format ALLOW_SHORT_CERTIFICATE 'yes|no' 'yes or no'
   check_format ALLOW_LONG_CHAIN 'yes|no' 'yes or no'
 }
+# The AWS CLI wants file:// before a file's name, so operators write it in these variables too.
+strip_file_schemes() {
+  local variable
+  for variable in CLUSTER_CA AWS_ROOT MANUFACTURER_ROOT; do
+    if [[ ${!variable:-} =~ ^fileb?://(.+) ]]; then printf -v "$variable" %s "${BASH_REMATCH[1]/#\~\//${HOME:-}/}"; fi
+  done
+}
+# need_file VARIABLE MEANING [ADVICE…]
+need_file() { [[ -f ${!1:-} ]] || fail "The stage $STAGE needs $1: $2.${!1:+ There is no file ${!1}.}" "${@:3}"; }
 # remember FILE TEXT: an interruption leaves either the whole text or none
 remember() {
   printf '%s\n' "$2" > "$1.part"
@@ -131,6 +152,15 @@ name_password() {
   if [[ $CLUSTER == "${CLONE:-}" ]]; then special=BACKUP_$usual; fi
   if [[ -n $special && -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
 }
+# explain_login USER: for an error that may be a refused login
+explain_login() {
+  local variable
+  variable=$(name_password "$1")
+  echo "If the login has failed, check $variable first, because wrong passwords lock a user."
+  [[ $variable == PASSWORD_OF_* ]] || return 0
+  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export NEW_$variable."; fi
+  if [[ $CLUSTER == "${CLONE:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export BACKUP_$variable."; fi
+}
 # This replaces the function of runbook.sh, so that no stage has a built-in password.
 password() {
   local variable
@@ -150,7 +180,7 @@ on() {
   "${@:2}"
 }
 # read_cluster: describes the cluster for `field`. The description is null if AWS does not list the cluster.
-read_cluster() { request aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
+read_cluster() { read_aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
 field() { jq -r "$1" "$WORK/$CLUSTER"; }
 count_hsms() { field '.Hsms // [] | length'; }
 count_active_hsms() { field '[.Hsms[]? | select(.State == "ACTIVE")] | length'; }
@@ -187,14 +217,21 @@ explain_quota() {
 }
 add_hsm_in() {
   local id
+  step "adding an HSM to $CLUSTER"
   echo "Adding an HSM to $CLUSTER in $1. Each HSM is billed by the hour."
   if ! id=$(query Hsm.HsmId cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone "$1"); then
     # AWS does not document its error for the quota.
     if [[ $STAGE == restore ]]; then on "$OLD_CLUSTER" explain_quota >&2; fi
-    fail "Could not add an HSM to $CLUSTER. Remove the cause, and repeat the stage."
+    fail "Could not add an HSM to $CLUSTER."
   fi
   await "$id" ACTIVE cluster "Hsms[?HsmId=='$id'].State"
   read_cluster
+}
+# Prints the command that adds an HSM to CLUSTER, if possible in a zone that has no active one. AWS then takes a backup too.
+print_hsm_command() {
+  local zone
+  zone=$(field '(.SubnetMapping | keys) - [.Hsms[]? | select(.State == "ACTIVE").AvailabilityZone] + (.SubnetMapping | keys) | .[0]')
+  echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $zone"
 }
 # ensure_zones COUNT: adds HSMs until that many zones have an active one
 ensure_zones() {
@@ -209,7 +246,7 @@ ensure_zones() {
 TAG=key-store-runbook
 # find_tagged PURPOSE: prints the newest cluster with that tag, and with the BACKUP and SUBNETS that are set
 find_tagged() {
-  aws cloudhsmv2 describe-clusters --output json |
+  read_aws cloudhsmv2 describe-clusters --output json |
     jq -r --arg key "$TAG" --arg purpose "$1" --arg backup "${BACKUP:-}" --arg subnets "${SUBNETS:-}" '.Clusters | map(select(
       (.State | startswith("DELETE") | not) and any(.TagList[]?; .Key == $key and .Value == $purpose)
       and ($backup == "" or .SourceBackupId == $backup)
@@ -230,18 +267,16 @@ create_tagged() {
 # The CloudHSM CLI
 
 CLI_CONFIG=$(dirname "$(type -P configure-cli)")/../etc/cloudhsm-cli.cfg
-configure_cli() {
-  if [[ -e $CLI_CONFIG && ! -w $CLI_CONFIG ]]; then sudo "$(type -P configure-cli)" "$@"; else configure-cli "$@"; fi
-}
-try_hsm() { cloudhsm-cli "$@" --cluster-id "$CLUSTER" > "$WORK/answer" 2>&1 && grep -q '"error_code": *0' "$WORK/answer"; }
-# hsm WORD…: prints the data of the answer
+needs_sudo() { [[ -e $CLI_CONFIG && ! -w $CLI_CONFIG ]]; }
+configure_cli() { if needs_sudo; then sudo "$(type -P configure-cli)" "$@"; else configure-cli "$@"; fi; }
+format_configure_cli() { if needs_sudo; then echo "sudo $(type -P configure-cli)"; else echo configure-cli; fi; }
+call_hsm() { cloudhsm-cli "$@" --cluster-id "$CLUSTER" > "$WORK/answer" 2> "$WORK/errors" && grep -q '"error_code": *0' "$WORK/answer"; }
+# hsm WORD…: prints the data of the answer. It tries twice, unless it logs in, because a failed login counts toward a lockout.
 hsm() {
-  local answer
-  if ! answer=$(cloudhsm-cli "$@" --cluster-id "$CLUSTER") || ! grep -q '"error_code": *0' <<< "$answer"; then
-    fail "$answer" "cloudhsm-cli $1 $2 has failed in $CLUSTER." \
-      ${CLOUDHSM_PIN:+"If the login has failed, check the password of ${CLOUDHSM_PIN%%:*} first, because wrong passwords lock a user."}
+  if ! call_hsm "$@" && { [[ -n ${CLOUDHSM_PIN:-} ]] || ! { sleep 1 && call_hsm "$@"; }; }; then
+    fail "$(cat "$WORK/answer" "$WORK/errors")" "cloudhsm-cli $1 $2 has failed in $CLUSTER." ${CLOUDHSM_PIN:+"$(explain_login "${CLOUDHSM_PIN%%:*}")"}
   fi
-  jq .data <<< "$answer"
+  jq .data "$WORK/answer"
 }
 # Sets CLUSTER_CA to the file with the cluster's trust anchor.
 need_trust_anchor() {
@@ -249,19 +284,21 @@ need_trust_anchor() {
     remember customerCA.crt "$(store_field .TrustAnchorCertificate)"
   fi
   CLUSTER_CA=${CLUSTER_CA:-customerCA.crt}
-  [[ -f $CLUSTER_CA ]] || fail "The stage $STAGE needs CLUSTER_CA: the file of the cluster's trust anchor. For a new cluster, run the stage ca."
+  need_file CLUSTER_CA "the file of the cluster's trust anchor" 'For a new cluster, run the stage ca.'
   CLUSTER_CA=$(realpath "$CLUSTER_CA")
 }
 # Adds the cluster to the CLI's configuration, unless the CLI reaches it already.
 reach() {
   local subcommand=(add-cluster)
-  if try_hsm user list < /dev/null; then return 0; fi
+  step "connecting cloudhsm-cli to $CLUSTER"
+  if call_hsm user list < /dev/null; then return 0; fi
   need_trust_anchor
   # A new installation has a placeholder, which the first cluster must replace.
   if grep -qs %%HSM_IP_ADDRESS%% "$CLI_CONFIG"; then subcommand=(); fi
-  if ! configure_cli "${subcommand[@]}" --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert "$CLUSTER_CA" ||
-    ! try_hsm user list < /dev/null; then
-    fail "$(cat "$WORK/answer")" \
+  # This fails if the cluster is configured already, and only the first call was lost.
+  configure_cli "${subcommand[@]}" --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert "$CLUSTER_CA" || true
+  if ! call_hsm user list < /dev/null; then
+    fail "$(cat "$WORK/answer" "$WORK/errors")" \
       "cloudhsm-cli cannot reach $CLUSTER. Add this machine to the security group $(field .SecurityGroup), and repeat the stage." \
       "Also check that $CLUSTER_CA is the cluster's trust anchor. If the cluster enforces mutual TLS, configure a client certificate."
   fi
@@ -269,8 +306,12 @@ reach() {
 # The CLI lists and copies keys only if they are on two HSMs, unless that check is off.
 reach_keys() {
   reach
-  (($(count_active_hsms) > 1)) || configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check ||
-    fail "Could not turn off the key availability check. Add a second HSM to $CLUSTER instead, and repeat the stage."
+  (($(count_active_hsms) < 2)) || return 0
+  configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check ||
+    fail 'Could not turn off the key availability check. Add a second HSM instead:' "  $(print_hsm_command)"
+  echo "$CLUSTER has only one active HSM, so the key availability check of this machine's cloudhsm-cli is now off for it, and stays off."
+  echo 'When the cluster has two HSMs, turn it on again:'
+  echo "  $(format_configure_cli) --cluster-id $CLUSTER --region $AWS_REGION --enable-key-availability-check"
 }
 
 # Users and approvals
@@ -318,7 +359,7 @@ open_cluster_session() {
 log_in_to_cluster() {
   warn_of_quoting "$(name_password "$1")"
   open_cluster_session
-  ask "login --username $1 --role admin $(password_option "$(password "$1")")"
+  try_to_ask "login --username $1 --role admin $(password_option "$(password "$1")")" || abort_session "$(explain_login "$1")"
 }
 # sign_token KEY TOKEN: the token is already a SHA-256 digest
 sign_token() { openssl base64 -d -A <<< "$2" | openssl pkeyutl -sign -inkey "$1" -pkeyopt digest:sha256 | openssl base64 -A; }
@@ -455,12 +496,9 @@ replicate() {
     echo "$2" >> "$WORK/copied"
   else
     printf '%s\n' "$answer" "Could not copy $1 to $TARGET."
+    echo "$1" >> "$WORK/failed-copies"
     return 1
   fi
-}
-# Prints the command that causes a backup of CLUSTER, from its last description.
-print_backup_command() {
-  echo "aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $(field '.SubnetMapping | keys[0]')"
 }
 explain_backups() {
   echo 'AWS takes one every 24 hours, and whenever an HSM is added or deleted. An added HSM is billed by the hour, and counts'
@@ -475,14 +513,13 @@ warn_of_copies() {
   echo "No backup of $TARGET has these copies yet."
   explain_backups
   echo 'To get a backup, run this when the stage has ended:'
-  echo "  $(on "$TARGET" print_backup_command)"
+  echo "  $(on "$TARGET" print_hsm_command)"
 }
 copy_key() { replicate "the key $1" key replicate --filter key-reference="$1"; }
 list_roles() { hsm user list | jq -r '.users[] | select(.role | startswith("internal") | not) | "\(.username) \(.role)"' | LC_ALL=C sort; }
-# Goes on after a failed copy, because the comparisons decide what the failure means.
-copy_missing() {
+copy_once() {
   local name role reference quorum
-  [[ -n $SOURCE_ADMIN ]] || return 0
+  : > "$WORK/failed-copies"
   find_missing_keys
   on "$SOURCE" list_roles > "$WORK/source-users"
   on "$TARGET" list_roles > "$WORK/target-users"
@@ -495,30 +532,66 @@ copy_missing() {
     fi
   done < <(LC_ALL=C comm -23 "$WORK/source-users" "$WORK/target-users")
   while read -r reference _; do copy_key "$reference" || true; done < "$WORK/missing"
+}
+# A failed copy may have worked, so the second round lists everything again. It goes on after that, because the comparisons decide.
+copy_missing() {
+  [[ -n $SOURCE_ADMIN ]] || return 0
+  step "copying keys and users to $TARGET"
+  copy_once
+  if [[ -s $WORK/failed-copies ]]; then
+    echo 'Trying again.'
+    sleep 1
+    copy_once
+  fi
   warn_of_copies
 }
 # compare ARGUMENT…: ends the script unless the answer is yes
-compare() { request bash "$SCRIPTS/compare-clusters.sh" "$@" || exit "$(($? == 1 ? 1 : 2))"; }
+compare() { bash "$SCRIPTS/compare-clusters.sh" "$@" || exit "$(($? == 1 ? 1 : 2))"; }
 
 # The key store
 
 # find_store FIELD VALUE: describes that key store for `store_field`, and fails if there is none
 find_store() {
-  request aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
+  read_aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
   jq --arg field "$1" --arg value "$2" '.CustomKeyStores[] | select(.[$field] == $value)' "$WORK/stores" > "$WORK/store" || exit 2
   [[ -s $WORK/store ]]
 }
 store_field() { jq -r "$1" "$WORK/store"; }
-read_store() { find_store CustomKeyStoreId "$STORE" || fail "There is no key store $STORE in $AWS_REGION."; }
 store_state() { store_field .ConnectionState; }
+
+# KMS is eventually consistent, so a description can show an earlier state. These files in $WORK hold what the script knows better:
+#   sent-ACTION      the result of a request that has or may have changed the store
+#   store-before     the description from before the disconnection. Seeing it again proves nothing
+#   disconnected     the script has seen its disconnection, or an earlier run may have made one
+read_store() {
+  find_store CustomKeyStoreId "$STORE" || fail "There is no key store $STORE in $AWS_REGION."
+  if [[ -e $WORK/sent-disconnect && $(store_state) == DISCONNECT* ]]; then mv "$WORK/sent-disconnect" "$WORK/disconnected"; fi
+}
+may_be_disconnected() { [[ -e $WORK/sent-disconnect || -e $WORK/disconnected ]]; }
+# await_store [RESULT]: waits until the store is neither connecting nor disconnecting, and meets the jq condition RESULT
 await_store() {
-  await "$STORE" True query "!ends_with(CustomKeyStores[0].ConnectionState, 'ING')" kms describe-custom-key-stores --custom-key-store-id "$STORE"
-  read_store
+  local deadline=$((SECONDS + WAIT_TIMEOUT)) changing=$SECONDS
+  while true; do
+    read_store
+    if [[ $(store_state) == *ING ]]; then
+      changing=$SECONDS
+    elif [[ $(store_field "${1:-true}") == true ]]; then
+      return 0
+    fi
+    ((SECONDS < deadline && SECONDS < changing + STALE_TIME)) ||
+      fail "Gave up waiting for $STORE, which KMS still lists as $(store_state) on $(store_field .CloudHsmClusterId)."
+    sleep "$POLL"
+  done
 }
 # send_change ACTION [OPTION…]: a signal waits for the answer, or the request could take effect after the script's last look at the store
 send_change() (
+  local status=0 result
   trap '' "${SIGNALS[@]}"
-  aws kms "$1-custom-key-store" --custom-key-store-id "$STORE" "${@:2}" > /dev/null
+  aws kms "$1-custom-key-store" --custom-key-store-id "$STORE" "${@:2}" > /dev/null 2> "$WORK/errors" || status=$?
+  result=$(find_result "$status")
+  [[ $result == refused* ]] || echo "$result" > "$WORK/sent-$1"
+  cat "$WORK/errors" >&2
+  return "$status"
 )
 # try_change RESULT ACTION [OPTION…]: the jq condition RESULT shows that the change has happened, although its request has failed
 try_change() {
@@ -526,18 +599,22 @@ try_change() {
   # Look after any error, because the CLI repeats a request by itself, and may then be refused because its first attempt has worked.
   read_store
   [[ $(store_field "$1") == true ]] || return 1
+  [[ ! -e $WORK/store-before || $(< "$WORK/store") != "$(< "$WORK/store-before")" ]] || return 1
   echo "The request to $2 $STORE has taken effect anyway."
 }
-# change_store RESULT ACTION [OPTION…]
-change_store() { runbook_retry try_change "$@"; }
+# change_store RESULT ACTION [OPTION…]: if KMS objects to a state that it has just shown, one of its two answers is out of date
+change_store() { RUNBOOK_UNSURE_CODE=CustomKeyStoreInvalidStateException runbook_retry try_change "$@"; }
 disconnect_store() {
   [[ $(store_state) != DISCONNECTED ]] || return 0
+  step "disconnecting $STORE"
+  cp "$WORK/store" "$WORK/store-before"
   change_store '.ConnectionState | startswith("DISCONNECT")' disconnect
-  await_store
+  await_store '.ConnectionState == "DISCONNECTED"'
 }
 # KMS replaces this password when it connects, so nobody needs to know it. A file keeps it out of the list of processes.
 renew_kms_user() {
   local secret action=create
+  step "giving kmsuser a new password in $CLUSTER"
   secret=$(openssl rand -hex 16)
   printf %s "$secret" > "$WORK/kmsuser"
   if has_user kmsuser crypto-user; then action=change-password; fi
@@ -545,39 +622,52 @@ renew_kms_user() {
   require_consistency
 }
 # Nothing shows whether a password has arrived, but it does no harm to send it again.
-update_password() { change_store false update --key-store-password "file://$WORK/kmsuser"; }
-# switch_cluster CLUSTER
-switch_cluster() {
-  change_store ".CloudHsmClusterId == \"$1\"" update --key-store-password "file://$WORK/kmsuser" --cloud-hsm-cluster-id "$1"
+update_password() {
+  step "updating the password of $STORE"
+  change_store false update --key-store-password "file://$WORK/kmsuser"
 }
-# Connects the store, whose cluster is CLUSTER.
+is_on_cluster() { echo ".CloudHsmClusterId == \"$CLUSTER\""; }
+# Points the store to CLUSTER.
+switch_cluster() {
+  step "updating $STORE to use $CLUSTER"
+  change_store "$(is_on_cluster)" update --key-store-password "file://$WORK/kmsuser" --cloud-hsm-cluster-id "$CLUSTER"
+}
+# Connects the store, whose cluster is CLUSTER. KMS accepts that request for a connected store too, so it is sent whenever there is doubt.
 connect_store() {
-  local error advice=' Remove the cause, and repeat the stage.'
-  # A move goes on to end the outage, and then gives its own advice.
-  if [[ -n $OUTAGE ]]; then advice=''; fi
-  await_store
-  if [[ $(store_state) != CONNECTED ]]; then
-    error=$(store_field .ConnectionErrorCode)
-    disconnect_store
-    if [[ $error =~ ^(INVALID_CREDENTIALS|USER_LOCKED_OUT|USER_NOT_FOUND|USER_LOGGED_IN)$ ]]; then
-      await_hsms
-      reach
-      need_admin
-      renew_kms_user
-      update_password
-    fi
+  local connecting
+  connecting="$(is_on_cluster) and (.ConnectionState | startswith(\"DISCONNECT\") | not)"
+  step "connecting $STORE to $CLUSTER"
+  await_store "$(is_on_cluster)"
+  if [[ $(store_state) != CONNECTED ]]; then repair_store; fi
+  if [[ $(store_state) != CONNECTED ]] || may_be_disconnected; then
+    step "connecting $STORE to $CLUSTER"
     echo "Connecting $STORE. On AWS, this can take 20 minutes."
-    change_store '.ConnectionState != "DISCONNECTED"' connect
-    await_store
+    change_store "$connecting" connect
+    await_store "$connecting"
   fi
-  [[ $(store_state) == CONNECTED ]] ||
-    fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works.$advice"
+  [[ $(store_state) == CONNECTED ]] || fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works."
+  [[ ! -e $WORK/sent-disconnect ]] ||
+    fail "KMS has agreed to connect $STORE, and lists it as connected. It never showed the disconnection, so that may be out of date."
+  rm -f "$WORK/disconnected"
   echo "$STORE is connected to $CLUSTER."
 }
+# A failed store must be disconnected before it can connect again.
+repair_store() {
+  local error
+  error=$(store_field .ConnectionErrorCode)
+  disconnect_store
+  [[ $error =~ ^(INVALID_CREDENTIALS|USER_LOCKED_OUT|USER_NOT_FOUND|USER_LOGGED_IN)$ ]] || return 0
+  await_hsms
+  reach
+  need_admin
+  renew_kms_user
+  update_password
+}
 # describe_kms_key ID: prints the key's metadata, or nothing if the key does not exist or you may not describe it
-describe_kms_key() {
+describe_kms_key() { runbook_retry describe_kms_key_once "$1"; }
+describe_kms_key_once() {
   aws kms describe-key --key-id "$1" --output json --query KeyMetadata 2> "$WORK/errors" ||
-    grep -qE '\((NotFoundException|AccessDeniedException)\)' "$WORK/errors" || fail "$(cat "$WORK/errors")"
+    [[ $(find_result $?) =~ ^refused\ (NotFound|AccessDenied)Exception$ ]] || fail "$(cat "$WORK/errors")"
 }
 
 # ca
@@ -599,6 +689,7 @@ new_authority() {
 stage_ca() {
   if [[ ! -f customerCA.crt ]]; then
     need_new_secret CA_PASSPHRASE
+    step 'creating the CAs'
     # A cluster's certificate cannot be renewed, so both CAs must outlive it.
     new_authority root-ca 9131 1 -signkey root-ca.key
     new_authority issuing-ca 7305 0 -CA root-ca.crt -CAkey root-ca.key
@@ -613,7 +704,7 @@ need_roots() {
   local variable
   [[ ${VERIFY_HSM:-} != no ]] || return 0
   for variable in AWS_ROOT MANUFACTURER_ROOT; do
-    [[ -f ${!variable:-} ]] || fail "The stage $STAGE needs $variable: the file of a root certificate." \
+    need_file "$variable" 'the file of a root certificate' \
       "Download it as in \"Verify the identity and authenticity of your cluster's HSM\" in AWS's guide, or set VERIFY_HSM=no."
   done
 }
@@ -674,6 +765,7 @@ sign_cluster() {
 initialize() {
   check_chain_length
   ensure_zones 1
+  step "verifying the HSM of $CLUSTER, and signing its CSR"
   await "the CSR of $CLUSTER" True cluster 'Certificates | ClusterCsr != null'
   read_cluster
   field .Certificates.ClusterCsr > "$CLUSTER.csr"
@@ -681,11 +773,13 @@ initialize() {
   verify_hsm
   sign_cluster
   check_lifetime
+  step "initializing $CLUSTER"
   aws cloudhsmv2 initialize-cluster --cluster-id "$CLUSTER" --signed-cert "file://$CLUSTER.crt" --trust-anchor "file://$CLUSTER_CA" > /dev/null
 }
 activate() {
   await "$CLUSTER" True cluster "State != 'UNINITIALIZED' && Clusters[0].State != 'INITIALIZE_IN_PROGRESS'"
   reach
+  step "activating $CLUSTER"
   if has_user admin unactivated-admin; then
     open_cluster_session
     ask "cluster activate $(password_option "$(password admin)")"
@@ -701,6 +795,7 @@ stage_cluster() {
   if [[ -z ${CLUSTER:-} ]]; then
     need SUBNETS 'the ids of private subnets in at least two zones, separated by spaces'
     need_roots
+    step 'creating the cluster'
     [[ -f folder-id ]] || remember folder-id "$(openssl rand -hex 8)"
     purpose="set up by $(< folder-id)"
     CLUSTER=$(BACKUP='' SUBNETS='' find_tagged "$purpose")
@@ -732,11 +827,13 @@ stage_admins() {
   for name in admin $ADMINS; do need_new_password "$name"; done
   use_cluster
   reach
+  step 'creating the admins'
   require_consistency
   ADMIN='admin'
   for name in $ADMINS; do
     has_user "$name" admin || administer user "user create --username $name --role admin" "$(password "$name")"
   done
+  step "registering the admins' approval keys"
   # Before there is a quorum, registering again proves that each admin can log in, and that the registered key is the one here.
   value=$(quorum_value quorum)
   list_users 'any(.quorum[]?; .status == "enabled")' > "$WORK/approvers"
@@ -744,6 +841,7 @@ stage_admins() {
     if [[ $value == 1 ]] || ! grep -qixF "$name" "$WORK/approvers"; then register_approval_key "$name"; fi
   done
   require_consistency
+  step 'setting the quorum values'
   # No service's value may exceed that of the service quorum, so that one comes first.
   for service in quorum user cluster; do
     value=$(quorum_value "$service")
@@ -761,6 +859,7 @@ stage_store() {
     reach
     need_admin
     renew_kms_user
+    step "creating the key store $STORE_NAME"
     aws kms create-custom-key-store --custom-key-store-name "$STORE_NAME" --cloud-hsm-cluster-id "$CLUSTER" \
       --trust-anchor-certificate "file://$CLUSTER_CA" --key-store-password "file://$WORK/kmsuser" > /dev/null
     find_store CustomKeyStoreName "$STORE_NAME" || fail "KMS does not list $STORE_NAME yet. Repeat the stage."
@@ -773,7 +872,7 @@ stage_store() {
 # find_kms_key DESCRIPTION: finds the key of a run that was interrupted before it created the alias
 find_kms_key() {
   local ids id
-  ids=$(query 'Keys[].KeyId' kms list-keys)
+  ids=$(runbook_retry query 'Keys[].KeyId' kms list-keys)
   for id in $ids; do
     describe_kms_key "$id" | jq -r --arg store "$STORE" --arg description "$1" \
       'select(.CustomKeyStoreId == $store and .Description == $description and .KeyState != "PendingDeletion").KeyId'
@@ -781,6 +880,7 @@ find_kms_key() {
 }
 ensure_kms_key() {
   local description="$1, created by $TAG" found id=''
+  step "creating alias/$1"
   found=$(describe_kms_key "alias/$1")
   if [[ -n $found ]]; then
     [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]] || fail "alias/$1 already names a key outside $STORE."
@@ -803,14 +903,14 @@ stage_keys() {
   for name in $KEYS; do ensure_kms_key "$name"; done
 }
 # It fails if you may not describe the store and its cluster.
-print_backup_command_of_store() {
+print_hsm_command_of_store() {
   read_store
   CLUSTER=$(store_field .CloudHsmClusterId)
-  read_cluster && print_backup_command
+  read_cluster && print_hsm_command
 }
 advise_backup() {
   local command
-  command=$(print_backup_command_of_store 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
+  command=$(print_hsm_command_of_store 2> /dev/null) || command='aws cloudhsmv2 create-hsm --cluster-id CLUSTER --availability-zone ZONE'
   echo 'No backup has a new kmsuser or new keys yet.'
   explain_backups
   echo 'To get a backup before you rely on the keys, run:'
@@ -819,15 +919,18 @@ advise_backup() {
 
 # restore
 
+# False once an earlier run has added that HSM, or the operator has deleted one.
+needs_hsm_for_backup() { [[ ! -f backing-up-$CLUSTER || $(< "backing-up-$CLUSTER") == *" $(count_hsms)" ]]; }
 # AWS has no command for a backup, but takes one when an HSM is added or deleted. The HSM stays, because only retire deletes anything.
 take_backup() {
-  local older count
+  local older
   if [[ ! -f backing-up-$CLUSTER ]]; then
     older=$(newest_backup BackupId clusterIds="$CLUSTER")
     remember "backing-up-$CLUSTER" "$older $(count_hsms)"
   fi
-  read -r older count < "backing-up-$CLUSTER"
-  (($(count_hsms) != count)) || add_hsm_in "$(list_active_zones | sed -n 1p)"
+  read -r older _ < "backing-up-$CLUSTER"
+  if needs_hsm_for_backup; then add_hsm_in "$(list_active_zones | sed -n 1p)"; fi
+  step "waiting for a backup of $CLUSTER"
   await_backup_after "$older"
 }
 choose_backup() {
@@ -852,6 +955,7 @@ await_backup() {
 # restore_like_cluster PURPOSE: sets RESTORED to a cluster from BACKUP, with the settings of CLUSTER
 restore_like_cluster() {
   local BACKUP=${BACKUP:-} SUBNETS=${SUBNETS:-} mode options
+  step "choosing a backup of $CLUSTER"
   await_hsms
   RESTORED=$(find_tagged "$1")
   if [[ -n $RESTORED ]]; then
@@ -864,6 +968,7 @@ restore_like_cluster() {
     [[ $SUBNETS == *' '* ]] || fail "The stage $STAGE needs SUBNETS, because $CLUSTER is not in $AWS_REGION, or has only one subnet."
     [[ -n $BACKUP ]] || choose_backup
     await_backup
+    step "creating a cluster from $BACKUP"
     mode=$(newest_backup "Mode || 'FIPS'" backupIds="$BACKUP")
     mapfile -t options < <(field '(.BackupRetentionPolicy // empty | "--backup-retention-policy", "Type=DAYS,Value=\(.Value)"),
       (select(.NetworkType == "DUALSTACK") | "--network-type", "DUALSTACK")')
@@ -874,17 +979,29 @@ restore_like_cluster() {
 }
 # start_restored ZONES: gives RESTORED an HSM in that many zones
 start_restored() {
+  step "waiting for $RESTORED"
   await "$RESTORED" ACTIVE on "$RESTORED" cluster State
   on "$RESTORED" ensure_zones "$1"
 }
 # The quota may have been raised, so this refuses nothing.
 announce_hsms() {
-  local used needed='2 HSMs for the new cluster'
-  used=$(aws cloudhsmv2 describe-clusters --output json | jq '[.Clusters[].Hsms[]?] | length')
-  if [[ -z ${BACKUP:-} ]] && (($(count_active_hsms) > 0)); then
-    needed="3 HSMs: one that causes a backup of $CLUSTER, and two for the new cluster"
+  local used restored own needs='In all, this stage needs 2 HSMs for the new cluster.'
+  used=$(read_aws cloudhsmv2 describe-clusters --output json | jq '[.Clusters[].Hsms[]?] | length')
+  restored=$(find_tagged "replaces $CLUSTER")
+  if [[ -n $restored ]]; then
+    on "$restored" read_cluster
+    own=$(on "$restored" count_hsms)
+    needs="$restored already has $own of the 2 HSMs that this stage gives it."
+  elif [[ -z ${BACKUP:-} ]] && (($(count_active_hsms) > 0)) && needs_hsm_for_backup; then
+    needs="In all, this stage needs 3 HSMs: one that causes a backup of $CLUSTER, and two for the new cluster."
   fi
-  echo "In all, this stage needs $needed. You now have $used in $AWS_REGION, where the default quota is 6."
+  echo "$needs You now have $used in $AWS_REGION, where the default quota is 6."
+}
+# The stage retire deletes the new cluster only if the old one has everything, and its key store works.
+explain_calling_off() {
+  (($(count_active_hsms) > 0)) || return 0
+  echo "The HSMs of $1 are billed by the hour. To call off the replacement, and delete that cluster, run:"
+  print_swapped_command "$1" retire
 }
 compare_sizes() {
   local old new
@@ -904,17 +1021,24 @@ stage_restore() {
   remember "replacement-of-$CLUSTER" "$RESTORED"
   echo "$RESTORED is active, with HSMs in two zones. Add this machine to its security group, $(on "$RESTORED" field .SecurityGroup)."
   compare_sizes
+  explain_calling_off "$RESTORED"
 }
 
 # prepare and move
 
+require_hsm() {
+  (($(count_active_hsms) == 0)) || return 0
+  if is_gone; then fail "$CLUSTER is deleted, or is not in $AWS_REGION. Correct NEW_CLUSTER, or run the stage restore."; fi
+  fail "$CLUSTER has no active HSM. Add one:" "  $(print_hsm_command)"
+}
 need_both_clusters() {
   need CLUSTER "the old cluster's id"
   recall NEW_CLUSTER "replacement-of-$CLUSTER"
   need NEW_CLUSTER "the new cluster's id, unless the stage restore has run in this folder"
   [[ $NEW_CLUSTER != "$CLUSTER" ]] || fail 'CLUSTER and NEW_CLUSTER must differ.'
+  step 'describing the clusters'
   on "$NEW_CLUSTER" await_hsms
-  (($(on "$NEW_CLUSTER" count_active_hsms) > 0)) || fail "$NEW_CLUSTER has no active HSM, or is not in $AWS_REGION."
+  on "$NEW_CLUSTER" require_hsm
   await_hsms
 }
 # require_clone OTHER: a cluster keeps its certificate when it is restored
@@ -932,37 +1056,54 @@ reach_source() {
   return 1
 }
 prepare_copying() {
-  SOURCE=$CLUSTER TARGET=$NEW_CLUSTER ADMIN=''
-  if reach_source; then find_admin; fi
+  SOURCE=$CLUSTER TARGET=$NEW_CLUSTER ADMIN='' ANSWERING_CLUSTER=''
+  if reach_source; then ANSWERING_CLUSTER=$CLUSTER; fi
+  if [[ -n $ANSWERING_CLUSTER ]]; then find_admin; fi
   SOURCE_ADMIN=$ADMIN
   [[ -n $ADMIN ]] || echo "Nothing is copied from $CLUSTER, because that needs an HSM that answers, and the password of an unlocked admin."
   on "$TARGET" reach_keys
   on "$TARGET" need_admin
   TARGET_ADMIN=$ADMIN
 }
-# describe_network KIND FILTER: writes the list to $WORK/network, and fails with a note if EC2 refuses or lists nothing
-describe_network() {
-  if aws ec2 "describe-$1" --filters "$2" --output json | jq -e '.Subnets // .SecurityGroups | select(length > 0)' > "$WORK/network"; then return 0; fi
-  echo "Not checked: the ${1/-/ } of $CLUSTER, which EC2 does not show you."
-  note_result untested "the ${1/-/ } of $CLUSTER, which EC2 does not show you"
-  return 1
+
+# Whether KMS could connect to CLUSTER. Each check adds what is in the way to $WORK/obstacles.
+
+add_obstacle() { printf '%s\n' "$@" >> "$WORK/obstacles"; }
+note_passed() { [[ -s $WORK/obstacles ]] || note_result proved "$1"; }
+note_unchecked() {
+  echo "Not checked: $1."
+  note_result untested "$1"
+}
+# ask_ec2 KIND FILTER: writes the list to $WORK/network. An EC2 that has stayed unreachable is not asked again, because that takes minutes.
+ask_ec2() {
+  local status=0
+  [[ ! -e $WORK/ec2-is-unreachable ]] || return 1
+  read_aws ec2 "describe-$1" --filters "$2" --output json > "$WORK/answer" 2> "$WORK/errors" || status=$?
+  cat "$WORK/errors" >&2
+  if [[ $(find_result "$status") == unknown ]]; then touch "$WORK/ec2-is-unreachable"; fi
+  ((status == 0)) && jq -e '.Subnets // .SecurityGroups | select(length > 0)' "$WORK/answer" > "$WORK/network"
+}
+describe_network() { ask_ec2 "$@" || { note_unchecked "the ${1/-/ } of $CLUSTER, which EC2 does not show you" && return 1; }; }
+check_zones() {
+  (($(list_active_zones | wc -l) > 1)) || add_obstacle 'It lacks active HSMs in two zones. Add an HSM:' "  $(print_hsm_command)"
+  note_passed "$CLUSTER has active HSMs in two zones"
 }
 check_subnets() {
   local id free
   describe_network subnets "Name=subnet-id,Values=$(field '[.SubnetMapping[]] | join(",")')" || return 0
   for id in $(field '.SubnetMapping[]'); do
     free=$(jq --arg id "$id" '.[] | select(.SubnetId == $id).AvailableIpAddressCount' "$WORK/network")
-    [[ -n $free ]] || fail "KMS would be unable to connect to $CLUSTER, because $id is deleted. Run the stage restore with other SUBNETS."
-    [[ $free != 0 ]] || fail "KMS would be unable to connect to $CLUSTER, because $id has no free address. Free one, and repeat the stage."
+    [[ -n $free ]] || add_obstacle "$id is deleted. A cluster keeps its subnets, so only the stage restore, with other SUBNETS, can repair that."
+    [[ $free != 0 ]] || add_obstacle "$id has no free address. Free one."
   done
-  note_result proved "the subnets of $CLUSTER exist, and have free addresses"
+  note_passed "the subnets of $CLUSTER exist, and have free addresses"
 }
-# require_own_rule GROUP FIELD DIRECTION
-require_own_rule() {
+# check_own_rule GROUP FIELD DIRECTION
+check_own_rule() {
   jq -e --arg group "$1" --arg field "$2" '[.[0][$field][]? | select(any(.UserIdGroupPairs[]?; .GroupId == $group))] as $rules
     | all(2223, 2224, 2225; . as $port
       | any($rules[]; .IpProtocol == "-1" or (.IpProtocol | IN("tcp", "6")) and .FromPort <= $port and $port <= .ToPort))' "$WORK/network" > /dev/null ||
-    fail "KMS would be unable to connect to $CLUSTER, because $1 lacks its own $3 rule. Add the rule, and repeat the stage:" \
+    add_obstacle "$1 lacks its own $3 rule. Add the rule:" \
       "  aws ec2 authorize-security-group-$3 --region $AWS_REGION --group-id $1 \\" \
       "    --ip-permissions 'IpProtocol=tcp,FromPort=2223,ToPort=2225,UserIdGroupPairs=[{GroupId=$1}]'"
 }
@@ -970,26 +1111,51 @@ check_security_group() {
   local group
   group=$(field .SecurityGroup)
   describe_network security-groups "Name=group-id,Values=$group" || return 0
-  require_own_rule "$group" IpPermissions ingress
-  require_own_rule "$group" IpPermissionsEgress egress
-  note_result proved "the security group of $CLUSTER has the rules that KMS needs"
+  check_own_rule "$group" IpPermissions ingress
+  check_own_rule "$group" IpPermissionsEgress egress
+  note_passed "the security group of $CLUSTER has the rules that KMS needs"
 }
+find_obstacles() {
+  step "checking whether KMS could connect to $CLUSTER"
+  : > "$WORK/obstacles"
+  if is_gone; then add_obstacle 'It is deleted.' && return 0; fi
+  check_zones
+  check_subnets
+  check_security_group
+}
+check_way_forward() {
+  find_obstacles
+  [[ ! -s $WORK/obstacles ]] || fail "KMS would be unable to connect to $CLUSTER." "$(< "$WORK/obstacles")"
+}
+# A closed way back stops nothing, because a failing cluster is the usual reason to move.
+check_way_back() {
+  read_cluster
+  find_obstacles
+  [[ -n $SOURCE_ADMIN ]] || note_unchecked "a login to $CLUSTER, without which move can neither copy keys nor return the store there"
+  [[ -s $WORK/obstacles ]] || return 0
+  echo "Warning: the way back is CLOSED. If the move fails, KMS will be unable to connect to $CLUSTER again."
+  cat "$WORK/obstacles"
+}
+
 # The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
-check_move() { DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE"; }
+check_move() {
+  step "checking whether $NEW_CLUSTER has every KMS key"
+  DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE" ${ANSWERING_CLUSTER:+"$ANSWERING_CLUSTER"}
+}
 # Everything that a move does before its outage
 prepare_move() {
   if jq -e --arg cluster "$NEW_CLUSTER" 'any(.CustomKeyStores[]; .CloudHsmClusterId == $cluster)' "$WORK/stores" > /dev/null; then
     fail "$NEW_CLUSTER already backs another key store."
   fi
   require_clone "$NEW_CLUSTER"
-  (($(on "$NEW_CLUSTER" list_active_zones | wc -l) > 1)) || fail "KMS needs active HSMs in two zones of $NEW_CLUSTER."
-  on "$NEW_CLUSTER" check_subnets
-  on "$NEW_CLUSTER" check_security_group
+  on "$NEW_CLUSTER" check_way_forward
   prepare_copying
   copy_missing
   # KMS changes the password whenever it connects, so the backup can have an older one.
   on "$NEW_CLUSTER" renew_kms_user
   check_move
+  # This comes last, because the steps above can wait for people.
+  check_way_back
 }
 switch_store() {
   prepare_move
@@ -1000,19 +1166,16 @@ switch_store() {
   # Until now, anyone could create a KMS key on the old cluster.
   copy_missing
   check_move
-  switch_cluster "$NEW_CLUSTER"
+  on "$NEW_CLUSTER" switch_cluster
 }
 need_store() {
   recall STORE store-id
   need STORE "the key store's id"
+  step "describing $STORE"
   read_store
 }
 note_copying() {
-  if [[ -n $SOURCE_ADMIN ]]; then
-    note_result proved "$SOURCE_ADMIN can log in to $CLUSTER, and list its keys"
-  else
-    note_result untested "a login to $CLUSTER, without which move can neither copy keys nor return the store there"
-  fi
+  if [[ -n $SOURCE_ADMIN ]]; then note_result proved "$SOURCE_ADMIN can log in to $CLUSTER, and list its keys"; fi
   if [[ -e $WORK/has-copied-key ]]; then
     note_result proved 'key replicate copies keys between these clusters'
   else
@@ -1020,10 +1183,10 @@ note_copying() {
   fi
 }
 note_way_back() {
-  if (($(list_active_zones | wc -l) > 1)); then
-    note_result proved "$CLUSTER has the active HSMs in two zones that the way back needs"
+  if [[ -s $WORK/obstacles ]]; then
+    note_result untested "the way back is CLOSED, for the reasons above"
   else
-    note_result untested "the way back is CLOSED, because $CLUSTER lacks active HSMs in two zones. If you can, add an HSM first"
+    note_result proved 'nothing that was checked closes the way back'
   fi
 }
 # describe_approvals CLUSTER
@@ -1034,6 +1197,7 @@ describe_approvals() {
 }
 summarize_preparation() {
   local approvals old_approvals='and its approvers'
+  step 'reading the quorum values'
   approvals=$(describe_approvals "$NEW_CLUSTER")
   if [[ -n $SOURCE_ADMIN ]]; then old_approvals=$(describe_approvals "$CLUSTER"); fi
   note_copying
@@ -1047,9 +1211,11 @@ summarize_preparation() {
     '  - a terminal that stays open, such as tmux, and time for two connections of up to 20 minutes' \
     "  - the password of an admin of $NEW_CLUSTER, $approvals" \
     "  - for the way back, active HSMs in two zones of $CLUSTER, and the password of an admin, $old_approvals"
+  explain_calling_off "$NEW_CLUSTER"
 }
 stage_prepare() {
   need_store
+  OLD_CLUSTER=${CLUSTER:-}
   need_both_clusters
   await_store
   [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until the stage move has connected it."
@@ -1064,7 +1230,7 @@ stage_prepare() {
 stage_move() {
   need_store
   OLD_CLUSTER=${CLUSTER:-}
-  if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited; fi
+  if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited && touch "$WORK/disconnected"; fi
   need_both_clusters
   await_store
   [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until this stage has connected it."
@@ -1076,7 +1242,76 @@ stage_move() {
   on "$NEW_CLUSTER" connect_store
   OUTAGE=''
   rm -f "disconnected-$STORE"
-  echo "Point your other clients to $NEW_CLUSTER, and then run the stage gate."
+  check_keys
+  if [[ -s $WORK/failed-copies ]]; then echo "$NEW_CLUSTER lacks these, which could not be copied:" && sed 's/^/  /' "$WORK/failed-copies"; fi
+  echo "Now run the stage gate. Point your other clients to $NEW_CLUSTER only when you know that it has their keys."
+}
+
+# Trying a key after the move
+
+# Prints the ARNs of the store's keys that may be enabled. While a store is disconnected, those are Unavailable.
+list_store_keys() {
+  local arn
+  if [[ -e $WORK/described-keys ]]; then
+    awk '$2 == "Enabled" || $2 == "Unavailable" { print $1 }' "$WORK/described-keys"
+  else
+    for arn in $(runbook_retry query 'Keys[].KeyArn' kms list-keys); do print_if_usable "$arn" || true; done
+  fi
+}
+print_if_usable() {
+  describe_kms_key "$1" | jq -re --arg store "$STORE" 'select(.CustomKeyStoreId == $store and (.KeyState | IN("Enabled", "Unavailable"))).Arn'
+}
+# is_excused ARN: whether the operator has given up or accepted the key
+is_excused() {
+  local names="${GIVE_UP_KEYS:-} ${ACCEPT:-} "
+  [[ " ${names,,}" =~ [[:space:]/]"${1##*/}"[[:space:]] ]]
+}
+choose_keys() {
+  local arn count=0
+  while ((count < KEYS_TO_TRY)) && read -r arn; do
+    if ! is_excused "$arn"; then echo "$arn" && count=$((count + 1)); fi
+  done
+}
+# try_keys ARN…: stops at the first key that works. It writes the others to $WORK/trials, with lines of "ARN RESULT CODE".
+try_keys() {
+  local arn result
+  : > "$WORK/trials"
+  for arn; do
+    if aws kms generate-data-key-without-plaintext --key-id "$arn" --key-spec AES_256 > /dev/null 2> "$WORK/errors"; then
+      echo "KMS can use $arn on $NEW_CLUSTER. The stage gate tries the other keys."
+      return 0
+    fi
+    result=$(find_result 1)
+    # A key whose deletion has just been scheduled gets the first error too.
+    if [[ $result =~ (KMSInvalidState|KeyUnavailable)Exception && $(describe_kms_key "$arn" | jq -r .KeyState) != PendingDeletion ]]; then
+      result="unusable ${result#* }"
+      echo "$arn (${result#* })" >> "$WORK/unusable"
+    fi
+    echo "$arn $result" >> "$WORK/trials"
+  done
+  return 1
+}
+# The keys of a store that has just connected can still count as unavailable, so that answer is doubted for a while too.
+check_keys() {
+  local arns deadline
+  step "trying a key of $STORE"
+  list_store_keys > "$WORK/store-keys"
+  mapfile -t arns < <(choose_keys < "$WORK/store-keys")
+  deadline=$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))
+  until try_keys "${arns[@]}"; do
+    if ((SECONDS < deadline)) && grep -qE ' (unknown|unusable)' "$WORK/trials"; then sleep 2 && continue; fi
+    if [[ -s $WORK/unusable ]]; then report_unusable_keys; fi
+    echo "Not checked: whether KMS can use a key on $NEW_CLUSTER. The script found no key that it could try."
+    sed 's/^/  /' "$WORK/trials"
+    return 0
+  done
+}
+report_unusable_keys() {
+  {
+    echo "The store stays connected to $NEW_CLUSTER. The stage gate says what that cluster lacks. To move the store back, run:"
+    print_swapped_command "$NEW_CLUSTER" move
+  } > "$WORK/next"
+  fail "No key of $STORE was seen working on $NEW_CLUSTER, and KMS says that it cannot use these:" "$(sort -u "$WORK/unusable")"
 }
 
 # Ending the outage of a move that has stopped
@@ -1103,42 +1338,51 @@ return_to_old_cluster() {
   # KMS has replaced its password for this cluster with that for the new one.
   renew_kms_user
   disconnect_store
-  switch_cluster "$CLUSTER"
+  switch_cluster
   connect_store
 }
 reconnect_store() {
-  await_store
+  step "reconnecting $STORE"
+  if grep -qsx succeeded "$WORK/sent-update"; then await_store "$(on "$NEW_CLUSTER" is_on_cluster)"; else await_store; fi
   if [[ $(store_field .CloudHsmClusterId) != "${NEW_CLUSTER:-}" ]]; then
     # A store that was not connected before the move stays so, and a connection that has failed would fail again.
     if [[ -f disconnected-$STORE && $(store_state) != FAILED ]]; then on "$(store_field .CloudHsmClusterId)" connect_store; fi
     return 0
   fi
   if [[ $(store_state) != FAILED ]]; then isolate on "$NEW_CLUSTER" connect_store; fi
+  if is_connected; then return 0; fi
   await_store
   if [[ $(store_state) != CONNECTED ]]; then
     echo "$STORE could not connect to $NEW_CLUSTER$(store_field '.ConnectionErrorCode // empty | ": " + .')."
     return_to_old_cluster
   fi
 }
-# print_move_command FROM TO
-print_move_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 STORE=$STORE bash $(printf %q "$0") move"; }
+is_connected() { [[ $(store_state) == CONNECTED ]] && ! may_be_disconnected; }
+# print_command FROM TO STAGE
+print_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 ${STORE:+STORE=$STORE }bash $(printf %q "$0") $3"; }
+# print_swapped_command NEW STAGE: for the way from that cluster back to the old one
+print_swapped_command() {
+  print_command "$1" "$OLD_CLUSTER" "$2"
+  [[ -z ${!NEW_PASSWORD_OF_*} ]] || echo 'For that command, swap the value of each NEW_PASSWORD_OF_NAME with that of PASSWORD_OF_NAME.'
+}
 end_outage() {
   date -u '+It is %F %T UTC.'
   RUNBOOK_RETRY_DEADLINE=$((SECONDS + WAIT_TIMEOUT))
   # cloudhsm-cli handles Ctrl-C by itself, so it must leave the terminal's session.
   # shellcheck disable=SC2317,SC2329 # the other functions call it
   if type -P setsid > /dev/null; then cloudhsm-cli() { setsid cloudhsm-cli "$@"; }; fi
+  report_step
   isolate reconnect_store
-  if (read_store) && [[ $(store_state) == CONNECTED ]]; then
+  if is_connected; then
     rm -f "disconnected-$STORE"
-    echo 'If an error has stopped the move, remove its cause. Then repeat the stage.'
+    print_next_command
     return 0
   fi
+  echo "The script has stopped again, while $(< "$WORK/step")."
   echo "$STORE was not seen connected, so assume that none of its keys works. Remove the cause, and run:"
-  print_move_command "$OLD_CLUSTER" "${NEW_CLUSTER:-}"
+  print_command "$OLD_CLUSTER" "${NEW_CLUSTER:-}" move
   echo "To use $OLD_CLUSTER instead, which needs active HSMs and the password of one of its admins, run:"
-  print_move_command "${NEW_CLUSTER:-}" "$OLD_CLUSTER"
-  [[ -z ${!NEW_PASSWORD_OF_*} ]] || echo 'For that command, swap the value of each NEW_PASSWORD_OF_NAME with that of PASSWORD_OF_NAME.'
+  print_swapped_command "${NEW_CLUSTER:-}" move
 }
 # The terminal or the reader of a pipe may be gone. tee then goes on writing to the log, so that no command fails for its output.
 end_outage_with_log() {
@@ -1162,6 +1406,7 @@ run_gate() {
   if (($(count_active_hsms) > 0)); then reach_keys; fi
   on "$NEW_CLUSTER" reach_keys
   on "$NEW_CLUSTER" find_admin
+  step "comparing $CLUSTER with $NEW_CLUSTER"
   compare "$CLUSTER" "$NEW_CLUSTER" ${STORE:+"$STORE"}
 }
 stage_gate() {
@@ -1180,6 +1425,7 @@ delete_cluster() {
     run_gate
     remember "retiring-$CLUSTER" "$NEW_CLUSTER"
   fi
+  step "deleting $CLUSTER"
   for id in $(field '.Hsms[].HsmId'); do
     echo "Deleting $id."
     delete_hsm "$id" > /dev/null
@@ -1212,12 +1458,13 @@ stage_retire() {
   [[ $(field .State) != null || -f retiring-$CLUSTER ]] || fail "There is no cluster $CLUSTER in $AWS_REGION."
   if ! is_gone && [[ $(field .State) != DELETE_IN_PROGRESS ]]; then delete_cluster; fi
   await "the deletion of $CLUSTER" True cluster "State == 'DELETED' || Clusters[0] == \`null\`"
+  step "cleaning up after $CLUSTER"
   if grep -qsxF "$CLUSTER" cluster-id; then remember cluster-id "$NEW_CLUSTER"; fi
   # The CLI must not keep the addresses of HSMs that are gone.
   if grep -qsF "$CLUSTER" "$CLI_CONFIG"; then configure_cli remove-cluster --cluster-id "$CLUSTER"; fi
   if [[ -f copied-to-$NEW_CLUSTER ]]; then
     echo "Only a backup of $NEW_CLUSTER that is newer than its copied keys has them. To cause one, add an HSM:"
-    echo "  $(on "$NEW_CLUSTER" print_backup_command)"
+    echo "  $(on "$NEW_CLUSTER" print_hsm_command)"
   fi
   await_last_backup
   echo "$CLUSTER is deleted. Its backups expire with its retention policy. To keep the last one, run:"
@@ -1236,6 +1483,7 @@ is_wanted() {
 }
 copy_lost_keys() {
   local reference label
+  step "copying keys to $TARGET"
   find_missing_keys
   for reference in ${REFERENCES:-}; do
     grep -q "^$reference " "$WORK/source-keys" || fail "$BACKUP has no key $reference."
@@ -1279,9 +1527,26 @@ stage_recover() {
   SOURCE_ADMIN=$ADMIN
   copy_lost_keys
   [[ -n ${STORE:-} ]] || return 0
+  step "trying the keys of $STORE"
   if [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]]; then compare --try "$CLUSTER" "$STORE"; else echo 'Now repeat the stage move.'; fi
 }
 
+# The end of the script
+
+report_step() { echo "The stage $STAGE has stopped while $(< "$WORK/step")."; }
+# Prints the variables that the operator has set, apart from secrets, as the start of a command.
+format_variables() {
+  local variable
+  for variable in AWS_REGION CLUSTER NEW_CLUSTER STORE BACKUP SUBNETS ADMINS STORE_NAME KEYS REFERENCES ACCEPT GIVE_UP_KEYS \
+    CLUSTER_CA AWS_ROOT MANUFACTURER_ROOT VERIFY_HSM ALLOW_SHORT_CERTIFICATE ALLOW_LONG_CHAIN; do
+    if [[ -n ${!variable:-} ]]; then printf '%s=%q ' "$variable" "${!variable}"; fi
+  done
+}
+print_next_command() {
+  if [[ -e $WORK/next ]]; then cat "$WORK/next" && return 0; fi
+  echo 'Remove any cause that is named above, and repeat the stage:'
+  echo "  ${GIVEN_VARIABLES}bash $(printf %q "$0") ${REMAINING_STAGES[*]}"
+}
 finish() {
   local status=$?
   trap '' "${SIGNALS[@]}"
@@ -1291,28 +1556,36 @@ finish() {
   exec 1>&"$OWN_OUTPUT" 2>&"$OWN_ERRORS" 3>&- 4<&-
   unset CLOUDHSM_ROLE CLOUDHSM_PIN
   rm -f "$WORK/kmsuser"
-  if [[ -n $OUTAGE ]]; then end_outage_with_log; fi
+  if [[ -n $OUTAGE ]]; then
+    end_outage_with_log
+  # A gate that says no has given its answer, and has not stopped.
+  elif [[ $status != 0 && ! "$STAGE $status" =~ ^(gate|retire)\ 1$ ]]; then
+    report_step >&2
+    print_next_command >&2
+  fi
   rm -rf "$WORK"
   exit "$status"
 }
-report_error() {
-  ((BASH_SUBSHELL > 0)) || echo "The stage $STAGE has stopped at line $2 of ${1##*/}. Remove the cause, and repeat the stage." >&2 || true
-  exit 2
-}
 
 check_variables
+GIVEN_VARIABLES=$(format_variables)
+strip_file_schemes
 # The stage ca can run on a machine that has nothing but openssl.
 if [[ $* == ca ]]; then require_programs openssl; else require_programs aws cloudhsm-cli configure-cli jq openssl; fi
 WORK=$(mktemp -d)
 CHOSEN_STAGES=" $* "
+REMAINING_STAGES=("$@")
+STAGE=$1
 # While a move may leave the store down: "begun" if this run has disconnected it from the old cluster, and otherwise "inherited".
 OUTAGE=''
 exec {OWN_OUTPUT}>&1 {OWN_ERRORS}>&2
 trap finish EXIT
 trap 'trap "" "${SIGNALS[@]}"; exit 2' "${SIGNALS[@]}"
-trap 'report_error "${BASH_SOURCE[0]}" "$LINENO"' ERR
+trap 'exit 2' ERR
 for STAGE; do
+  step 'checking its input'
   say "$STAGE"
   "stage_$STAGE"
+  ((${#REMAINING_STAGES[@]} == 1)) || REMAINING_STAGES=("${REMAINING_STAGES[@]:1}")
 done
 if [[ $STAGE == store || $STAGE == keys ]]; then advise_backup; fi

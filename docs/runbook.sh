@@ -4,6 +4,9 @@
 #     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- bash runbook.sh
 #
 # It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
+case ${BASH_VERSION:-0.0} in
+  [0-3].* | 4.0.*) echo "runbook.sh needs bash 4.1 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 1 ;;
+esac
 set -euo pipefail
 export AWS_PAGER=
 unset CLOUDHSM_ROLE CLOUDHSM_PIN RUNBOOK_RETRY_DEADLINE
@@ -28,13 +31,32 @@ done
 use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
 query() { aws "${@:2}" --output text --query "$1"; }
 cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }
-# runbook_is_transient ERRORS: whether the AWS CLI reports throttling, a server's error or a lost connection
-runbook_is_transient() {
-  local codes='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout'
-  grep -qE -e "An error occurred \((5[0-9][0-9]|[A-Za-z]*($codes)[A-Za-z]*)\)" -e 'connect to (the endpoint|proxy)' \
-    -e '(Connect|Read) timeout on endpoint' -e 'Connection (was closed|reset|aborted|broken)' -e 'EOF occurred' <<< "$1"
+# runbook_classify STATUS ERRORS: prints "succeeded", "refused CODE" or "unknown CODE" for a run of the AWS CLI. CODE may be empty.
+# A caller's RUNBOOK_UNSURE_CODE counts as unknown too. runbook.sh and compare-clusters.sh can each run alone, so both have this function.
+runbook_classify() {
+  local code word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
+  local unsure='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout|^(Unavailable|408|429|5[0-9][0-9])$'
+  local lost='connect to (the endpoint|proxy)|(Connect|Read) timeout on endpoint|Connection (was closed|reset|aborted|broken)|EOF occurred'
+  if (($1 == 0)); then echo succeeded && return 0; fi
+  # After the colours, these are the CLI's formats: legacy and enhanced, json, yaml, text, and table in its two layouts.
+  code=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
+    -e "s/.*An error occurred \($word\).*/\1/p" \
+    -e "s/.*\"Code\": *\"$word\".*/\1/p" \
+    -e "s/^Code: '?$word.*/\1/p" \
+    -e "s/^$word$tab.*/\1/p" \
+    -e "s/^\| *Code *\| *$word *\|\$/\1/p" \
+    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -m 1 -vxE 'Code|Message') || true
+  if [[ -z $code ]]; then
+    if [[ $2 =~ $lost ]]; then echo unknown; else echo refused; fi
+  elif [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then
+    echo "unknown $code"
+  else
+    echo "refused $code"
+  fi
 }
-# runbook_retry COMMAND…: repeats the command after transient errors, for a minute or until a caller's RUNBOOK_RETRY_DEADLINE.
+# runbook_is_transient ERRORS: whether the answer to a failed request is unknown
+runbook_is_transient() { [[ $(runbook_classify 1 "$1") == unknown* ]]; }
+# runbook_retry COMMAND…: repeats the command while its answer is unknown, for a minute or until a caller's RUNBOOK_RETRY_DEADLINE.
 # The prefix keeps these variables from hiding those that the command reads.
 runbook_retry() {
   local RUNBOOK_RETRY_DEADLINE=${RUNBOOK_RETRY_DEADLINE:-$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))}
@@ -106,7 +128,7 @@ collect() { keyspan cluster review "$CLUSTER" --commands > collect.sh && mkdir "
 # newest_backup EXPRESSION FILTER: prints None if there is no backup. With [Backups][], empty pages and the CLI's NextToken print nothing.
 newest_backup() {
   local newest
-  newest=$(query "[Backups][].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --max-items 1) || return $?
+  newest=$(runbook_retry query "[Backups][].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --max-items 1) || return $?
   echo "${newest:-None}"
 }
 # await_backup_after OLDER: waits for a newer backup than that one, and sets BACKUP to its id

@@ -17,8 +17,7 @@ async function start() {
   const clusters = Object.values(await rehearsal.prepareMove());
   /** Moves the store to the other cluster, and adds the faults before it is disconnected. */
   const move = async (faults: readonly object[], variables = {}) => {
-    const CLUSTER = await rehearsal.findWorkingCluster();
-    const NEW_CLUSTER = clusters.find((id) => id !== CLUSTER);
+    const { CLUSTER, NEW_CLUSTER } = await rehearsal.findDirection(clusters);
     const all = { CLUSTER, NEW_CLUSTER, ...WITHOUT_OWN_RETRIES, ...variables };
     const { code, output, requests } = await rehearsal.runStages('move', all, async (sent) => {
       if (sent.indexOf(DISCONNECT) !== sent.length - 1) return;

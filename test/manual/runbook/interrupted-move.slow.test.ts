@@ -51,8 +51,7 @@ test.each(ROUNDS)('an interrupted move leaves a working store (%i)', MANY_STEPS,
   for (const [at, [name, pattern]] of Object.entries(STEPS).entries()) {
     const [kind, interrupt] = interruptions[(at + round) % interruptions.length];
     await step(`${kind} at ${name}`, async () => {
-      const CLUSTER = await rehearsal.findWorkingCluster();
-      const direction = { CLUSTER, NEW_CLUSTER: clusters.find((id) => id !== CLUSTER) };
+      const direction = await rehearsal.findDirection(clusters);
       let isInterrupted = false;
       const { code } = await rehearsal.runStages('move', direction, (requests, script) => {
         isInterrupted ||= pattern.test(requests.join(' '));

@@ -6,7 +6,8 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-function expectRefusal(stages: string, variables: NodeJS.ProcessEnv, message: string): void {
+/** @returns the exit code, the errors, and the files that it has left, which name the calls */
+function runBash(words: readonly string[], variables: NodeJS.ProcessEnv) {
   const tools = temporaryDirectory();
   for (const name of ['aws', 'cloudhsm-cli', 'configure-cli', 'jq'])
     writeFileSync(join(tools, name), `#!/bin/sh\ntouch ${name}-was-called\nexit 1\n`, {
@@ -17,11 +18,16 @@ function expectRefusal(stages: string, variables: NodeJS.ProcessEnv, message: st
   const cwd = temporaryDirectory();
   const PATH = `${tools}:${process.env['PATH']}`;
   const env = { PATH, AWS_REGION: 'us-east-1', CLUSTER_CA: anchor, ...variables };
-  const words = [packageFile('docs/key-store-runbook.sh'), ...stages.split(' ')];
   const { status, stderr } = spawnSync('bash', words, { cwd, env, encoding: 'utf8' });
-  expect(stderr).toContain(message);
-  expect(status).toBe(2);
-  expect(readdirSync(cwd)).toEqual([]);
+  return { status, stderr, files: readdirSync(cwd) };
+}
+
+const runStages = (stages: string, variables: NodeJS.ProcessEnv) =>
+  runBash([packageFile('docs/key-store-runbook.sh'), ...stages.split(' ')], variables);
+
+function expectRefusal(stages: string, variables: NodeJS.ProcessEnv, message: string): void {
+  const stderr = expect.stringContaining(message);
+  expect(runStages(stages, variables)).toEqual({ status: 2, stderr, files: [] });
 }
 
 const CLUSTER = 'cluster-abc';
@@ -32,6 +38,7 @@ test.each([
   ['ca', { AWS_REGION: '' }, 'Export AWS_REGION'],
   ['ca', {}, 'The stage ca needs CA_PASSPHRASE.'],
   ['cluster', { CLUSTER_CA: '' }, 'The stage cluster needs CLUSTER_CA'],
+  ['cluster', { CLUSTER_CA: 'file://absent.crt' }, 'There is no file absent.crt.'],
   ['cluster', {}, 'The stage cluster needs PASSWORD_OF_ADMIN.'],
   ['cluster', { PASSWORD_OF_ADMIN: 'short' }, 'must have 8 to 32 characters'],
   ['cluster', { PASSWORD_OF_ADMIN }, 'The stage cluster needs SUBNETS'],
@@ -61,6 +68,32 @@ test.each([
   ],
 ])("%s sets none of the tutorial's passwords outside a rehearsal", (stage, variables, name) => {
   expectRefusal(stage, variables, `${name} is a rehearsal's password`);
+});
+
+test.each(['file://', 'fileb://'])('the name of each file may begin with %s', (scheme) => {
+  const file = scheme + packageFile('package.json');
+  const files = { CLUSTER_CA: file, AWS_ROOT: file, MANUFACTURER_ROOT: file };
+  const variables = { ...files, PASSWORD_OF_ADMIN, SUBNETS: 'subnet-a subnet-b' };
+  expect(runStages('cluster', variables).files).toContain('aws-was-called');
+});
+
+test('a stop names its step, and the command that goes on from there', () => {
+  const variables = { PASSWORD_OF_ADMIN, SUBNETS: 'subnet-a subnet-b', VERIFY_HSM: 'no' };
+  const { stderr } = runStages('ca cluster store', { ...variables, CA_PASSPHRASE: 'chosen-by-me' });
+  expect(stderr).toContain('The stage cluster has stopped while creating the cluster.');
+  expect(stderr).toMatch(/\n {2}AWS_REGION=.* SUBNETS=subnet-a\\ subnet-b .*\.sh cluster store\n$/);
+  expect(stderr).not.toContain(PASSWORD_OF_ADMIN);
+});
+
+test.each([
+  ['runbook.sh', '3.2.57', '4.1', 1],
+  ['runbook.sh', '4.0.44', '4.1', 1],
+  ['key-store-runbook.sh', '4.3.48', '4.4', 2],
+  ['compare-clusters.sh', '4.3.48', '4.4', 2],
+])('%s refuses bash %s before its first request', (script, version, minimum, status) => {
+  const words = ['-c', `BASH_VERSION=${version}; source "$0"`, packageFile(`docs/${script}`)];
+  const stderr = expect.stringContaining(`needs bash ${minimum} or newer`);
+  expect(runBash(words, {})).toEqual({ status, stderr, files: [] });
 });
 
 test('it refuses to start beside a runbook.sh that cannot repeat requests', () => {

@@ -1,4 +1,5 @@
 // The runbook's functions, with stand-ins for an AWS and a client that never finish.
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { outputIn } from '../../support/programs/installed-project.js';
@@ -52,6 +53,11 @@ test.each([
   'An error occurred (ThrottlingException) when calling the DescribeClusters operation',
   'An error occurred (CloudHsmInternalFailureException) when calling the CreateHsm operation',
   'An error occurred (503) when calling the DescribeClusters operation',
+  '{ "Message": "Slow down.", "Code": "ThrottlingException" }',
+  'Code: ThrottlingException',
+  'ThrottlingException\tSlow down.',
+  '|  ThrottlingException |  Slow down.  |',
+  '|  Code   |  ThrottlingException  |',
   'Could not connect to the endpoint URL',
   'Failed to connect to proxy URL',
   'Read timeout on endpoint URL',
@@ -69,6 +75,13 @@ test.each([
 ])("a wait leaves its caller's %s alone", async (_, setUp) => {
   const script = `${setUp}\nawait cluster-1 ACTIVE check; echo done`;
   expect(await runFunctions(script, { WAIT_TIMEOUT: '1' })).toContain('done');
+});
+
+test('both scripts that can run alone classify a request alike', () => {
+  const [first, second] = ['runbook.sh', 'compare-clusters.sh'].map((name) =>
+    /^runbook_classify\(\) \{$[^]*?^\}$/m.exec(readFileSync(packageFile(`docs/${name}`), 'utf8')),
+  );
+  expect(first[0]).toBe(second[0]);
 });
 
 test('a wait does not repeat a refused request', async () => {

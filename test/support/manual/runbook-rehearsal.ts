@@ -22,8 +22,18 @@ export const ADMIN_PASSWORD = `-it's "a" $ecret\\&`;
 /**
  * Runs before the script sends a request.
  * @param requests the actions so far, including this one, such as `list-keys`
+ * @returns a `LateAnswer` to keep the request from being sent
  */
 type Intervention = (requests: readonly string[], script: ChildProcess) => unknown;
+
+/** What an eventually consistent AWS shows in place of the present state. */
+export class LateAnswer {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
 
 export class RunbookRehearsal {
   readonly keyspan: Keyspan;
@@ -38,7 +48,8 @@ export class RunbookRehearsal {
     this.env = { ...keyspan.env, ...settings, PATH, PASSWORD_OF_ADMIN: ADMIN_PASSWORD };
     writeFileSync(join(this.folder, 'password'), ADMIN_PASSWORD);
     const shim = `#!/bin/sh
-      curl -s --noproxy '*' -d "$2" "$OBSERVER"
+      answer=$(curl -s --noproxy '*' -d "$2" "$OBSERVER")
+      [ -z "$answer" ] || exec printf '%s\\n' "$answer"
       exec '${awsFolder}/aws' "$@"`;
     writeFileSync(join(this.folder, 'aws'), shim, { mode: 0o700 });
   }
@@ -88,13 +99,19 @@ export class RunbookRehearsal {
     return JSON.parse(await this.run('key-store show shop --json')).cluster;
   }
 
+  /** The variables that move the store from its present cluster to the other of these two. */
+  async findDirection(clusters: readonly string[]) {
+    const CLUSTER = await this.findWorkingCluster();
+    return { CLUSTER, NEW_CLUSTER: clusters.find((id) => id !== CLUSTER) };
+  }
+
   /** The script leads a process group, as it does at a terminal. */
   async runStages(stages: string, variables = {}, intervene?: Intervention) {
     const requests: string[] = [];
     const observe = async (request: IncomingMessage, response: ServerResponse) => {
       requests.push(await text(request));
-      await intervene?.(requests, script);
-      response.end();
+      const outcome = await intervene?.(requests, script);
+      response.end(outcome instanceof LateAnswer ? outcome.text : '');
     };
     await using observer = createServer((request, response) => void observe(request, response));
     await once(observer.listen(0, '127.0.0.1'), 'listening');

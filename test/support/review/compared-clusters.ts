@@ -106,7 +106,8 @@ export class Clusters {
   async run(words: readonly string[], variables = {}): Promise<Outcome> {
     const { folder: cwd, variables: usual } = this.old;
     const paths = { PATH: `${cwd}/shims:${usual.PATH}`, REAL_PATH: usual.PATH };
-    const env = { ...process.env, ...usual, ...paths, ...PASSWORDS, PAGE_SIZE: '10', ...variables };
+    const limits = { PAGE_SIZE: '10', WAIT_TIMEOUT: '1' };
+    const env = { ...process.env, ...usual, ...paths, ...PASSWORDS, ...limits, ...variables };
     const script = [packageFile('docs/compare-clusters.sh'), ...words];
     writeFileSync(join(cwd, 'calls'), '');
     const { code, output } = await new Promise<Omit<Outcome, 'calls'>>((resolve) => {
