@@ -59,7 +59,8 @@ test('prepare, move and gate list what has changed since the backup', MANY_STEPS
   await run(`key delete ${deleted} --days 7`);
   await run('clock advance 8d');
   await rehearsal.shell(`CLOUDHSM_ROLE=crypto-user CLOUDHSM_PIN=app:$PASSWORD_OF_ADMIN \
-    cloudhsm-cli key generate-symmetric aes --label invoices --key-length-bytes 32 --cluster-id ${old}`);
+    cloudhsm-cli key generate-symmetric aes --label invoices --key-length-bytes 32 \
+    --cluster-id ${old}`);
   breakCopies(rehearsal, 'always');
 
   const prepared = readDifferences((await rehearsal.runStages('prepare')).output);

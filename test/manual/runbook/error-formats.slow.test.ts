@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const CLASSIFY = `source "$RUNBOOK"
   status=0
-  errors=$("$BIN/python" "$BIN/aws" "$@" --endpoint-url "$AWS_ENDPOINT_URL" 2>&1 > /dev/null) || status=$?
+  errors=$("$BIN/python" "$BIN/aws" "$@" --endpoint-url "$AWS_ENDPOINT_URL" 2>&1) || status=$?
   runbook_classify "$status" "$errors"`;
 
 const LIST_KEYS = 'kms:ListKeys';
