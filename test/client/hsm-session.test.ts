@@ -178,6 +178,18 @@ test('an approved request carries an idempotency token, so it is performed only 
   ]);
 });
 
+// such tokens would displace those of real changes from the daemon's limited list
+test('an approval that is undefined does not make a request carry a token', async () => {
+  const logins = new FakeDaemon();
+  logins.answer = () => ({ signature: 'AQ==', data: 'Ag==' });
+  const session = await logins.open();
+  await session.sign({ ...sign, approval: undefined });
+  const wrap = { payload: sign.key, wrapping: sign.key, mechanism: { name: 'aes-gcm' } } as const;
+  await session.wrapKey({ ...wrap, payloadApproval: undefined, wrappingApproval: undefined });
+  const calls = ['KeySign', 'KeyWrap'].flatMap((action) => logins.of(action));
+  expect(calls.map(({ options }) => options.token)).toEqual([undefined, undefined]);
+});
+
 test('each method sends its action', async () => {
   const logins = new FakeDaemon();
   logins.answer = () => ({ tokens: [], key: 'made', pem: 'pem', valid: true, keys: [] });

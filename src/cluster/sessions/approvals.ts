@@ -9,11 +9,6 @@ import type { Approval } from '../../protocol/hsm/user-schemas.js';
 const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'] as const;
 type Approved = { readonly [Name in (typeof APPROVALS)[number]]?: Approval | undefined };
 
-export function isApproved(fields: object): boolean {
-  const { approval, payloadApproval, wrappingApproval }: Approved = fields;
-  return (approval ?? payloadApproval ?? wrappingApproval) !== undefined;
-}
-
 export function listApprovals(fields: object): Approval[] {
   const approved: Approved = fields;
   return APPROVALS.flatMap((name) => approved[name] ?? []);

@@ -8,6 +8,7 @@ import type { HsmId, HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { HsmFields, HsmOperation, HsmResults } from '../../protocol/hsm/frames.js';
+import { isApproved } from '../../protocol/hsm/session.js';
 import { FailedAttempts } from './failed-attempts.js';
 import { waitWhileExpected } from './wait-for-hsm.js';
 import { sendToCurrentFirst } from './outdated-hsms.js';
@@ -17,7 +18,7 @@ import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selecti
 import type { AffectedUser } from './stored-users.js';
 import type { ChangeOutcome, UserTable } from './user-table.js';
 import { ignoreLogout, isAlreadyDone, isRefusal, isUnanswered } from './failures.js';
-import { Approvals, isApproved, listApprovals } from './approvals.js';
+import { Approvals, listApprovals } from './approvals.js';
 import { findNewSessionKeys, findPinnedHsm } from './session-keys.js';
 import { SessionLogins, type LoginReference, type SessionLoginsOptions } from './session-logins.js';
 

@@ -14,14 +14,13 @@ import { LoginSessions } from '../../cluster/users/actions/login-sessions.js';
 import { StoredLogins } from '../logins/stored-logins.js';
 import type { Machine } from '../machine.js';
 import { translateFor } from '../peers/leader-link.js';
+import { isApproved } from '../../protocol/hsm/session.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
 import { HSM_USER, sendChain } from './calls.js';
 import { receiveAnswer, sendCall } from './forward-calls.js';
 
 type Request = Parameters<EniDataPlane['perform']>;
-
-const APPROVALS = ['approval', 'payloadApproval', 'wrappingApproval'];
 
 /** The follower's data plane, which does cryptography itself and forwards all else. */
 export async function serveHsmUsers(
@@ -42,7 +41,7 @@ export async function serveHsmUsers(
   const own = new ActionRunner<Cryptography, ServedCluster>(context, handlers);
   const isOwn = (action: Request[0], params: Request[1]): action is Cryptography =>
     action in handlers &&
-    APPROVALS.every((name) => params[name] === undefined) &&
+    !isApproved(params) &&
     stored.find(String(params['session'])) !== undefined;
   const leader = forwardHsmUsers(machine);
   const perform = (...[action, params, caller]: Request): Promise<object> => {

@@ -449,6 +449,11 @@ export const isKeyCreation = (name: HsmSessionAction): boolean => !!ACTIONS[name
 /** Whether an action changes something, so that its requests need an idempotency token. */
 export const isChange = (name: HsmSessionAction): boolean => !ACTIONS[name].isReadOnly;
 
-/** Whether a request has an approval, which can be used only once. */
-export const isApproved = (params: object): boolean =>
-  'approval' in params || 'payloadApproval' in params || 'wrappingApproval' in params;
+/**
+ * Whether a request, to a daemon or to an HSM, has an approval, which can be used only once. As in
+ * the schemas, a field that is undefined counts as absent.
+ */
+export function isApproved(params: object): boolean {
+  const { approval, payloadApproval, wrappingApproval } = params as Record<string, unknown>;
+  return approval !== undefined || payloadApproval !== undefined || wrappingApproval !== undefined;
+}
