@@ -87,7 +87,7 @@ export async function openOperatorSocket(
     ...xks.handlers(),
     ...tracing.handlers,
     ...context.tests.handlers(() =>
-      config.ephemeral ? clusters.own?.users.failedLogins : undefined,
+      config.ephemeral ? clusters.own?.users.locks.failedLogins : undefined,
     ),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...turnHandlers(),

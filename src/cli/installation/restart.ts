@@ -28,7 +28,7 @@ import { parseTokens, selectProfile } from '../../installation/softhsm/token-opt
 import { listTrialArguments } from '../../installation/trial-arguments.js';
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
-import { stop } from './down.js';
+import { stop } from './daemon-stop.js';
 import { HomeLock } from '../../home/home-lock.js';
 import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';

@@ -112,7 +112,7 @@ export async function up(flags: UpOptions): Promise<number> {
     const running = answer && noticeDeletion(home, answer);
     if (running && isHomeless(home, running)) {
       await checkRequirements(home);
-      await (await import('./down.js')).stopBeforeStart(home, options, running);
+      await (await import('./daemon-stop.js')).stopBeforeStart(home, options, running);
       continue;
     }
     if (running) {

@@ -4,40 +4,30 @@ import {
 } from '../../protocol/setup/key-store-steps.js';
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
-import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { quoteWord, sh, formatOptions } from '../../core/text/shell-words.js';
 import { CUSTOM_KEY_STORE_NAME } from '../../protocol/aws/kms-fields.js';
 import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
-import type { ClusterStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { explainInterrupt } from '../../terminal/interrupt.js';
 import { AwsSteps, ShownAs } from '../clusters/aws-steps.js';
 import { buildCluster } from '../clusters/cluster-creation.js';
-import { findCluster, isForKms } from '../../installation/cluster-selection.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { note } from '../../terminal/output.js';
 import { Passwords } from '../../terminal/passwords.js';
 import { logInAdmin } from '../users/admin-login.js';
 import { fetchUsers } from '../users/user-verbs.js';
 import { readCa, readProxyAccess } from '../xks/proxy-access.js';
+import { fetchStatus, reserveCluster, type ChoiceOptions } from './cluster-choice.js';
 import { connect, fetchKeyStore } from './connection.js';
-import {
-  choosePassword,
-  hidePassword,
-  requireFreeCluster,
-  setUpKmsUser,
-  type KmsUserOptions,
-} from './kms-user.js';
+import { choosePassword, hidePassword, requireFreeCluster, setUpKmsUser } from './kms-user.js';
 import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
-interface CreateOptions extends KmsUserOptions {
-  readonly name: string;
+interface CreateOptions extends ChoiceOptions {
   /** the proxy's URL */
   readonly xks?: string;
   readonly credential?: string;
   readonly ca?: string;
-  readonly region?: string;
   readonly connect: boolean;
 }
 
@@ -47,9 +37,6 @@ interface Created {
 }
 
 const mistake = (message: string): Error => new KeyspanError('KeyspanUsage', message);
-
-const fetchStatus = ({ home }: CreateOptions): Promise<InstallationStatus> =>
-  callOperator(findHome(home), 'Status');
 
 /** In a pipe it prints only the id: STORE=$(keyspan key-store create NAME). */
 export async function createKeyStore(options: CreateOptions): Promise<number> {
@@ -148,64 +135,4 @@ function requireValidName(name: string): void {
   if (length >= min && length <= max) return;
   const message = `The name of a key store must have ${min} to ${max} characters.`;
   throw new ServiceError('ValidationException', message);
-}
-
-/** Chooses a cluster and takes its turn. The status is from after that. */
-async function reserveCluster(
-  options: CreateOptions,
-  turns: Turns,
-): Promise<{ status: InstallationStatus; free: ClusterStatus | undefined }> {
-  if (options.cluster !== undefined) {
-    await turns.take('cluster', options.cluster);
-    const status = await fetchStatus(options);
-    return { status, free: findGivenCluster(status, options.cluster) };
-  }
-  // each repetition means that another command has taken one of the unused clusters
-  for (;;) {
-    // in this order, a command that ends in between has either its turn or its store listed
-    const isTaken = await turns.findTaken('cluster');
-    const before = await fetchStatus(options);
-    const free = chooseUnusedCluster(options, before, isTaken);
-    if (!free) return { status: before, free };
-    if (!(await turns.takeIfFree('cluster', free.id))) continue;
-    const status = await fetchStatus(options);
-    if (!backsKeyStore(status, free.id)) return { status, free };
-  }
-}
-
-const backsKeyStore = ({ keyStores = [] }: InstallationStatus, id: string): boolean =>
-  keyStores.some(({ cluster }) => cluster === id);
-
-function findGivenCluster(status: InstallationStatus, id: string): ClusterStatus {
-  if (!isForKms(status, id)) return findCluster(status, id);
-  throw mistake(
-    `KMS keeps its own keys in ${id}, so a key store needs another cluster. Omit --cluster.`,
-  );
-}
-
-/** The only active cluster that backs nothing yet and that no other command has, if any. */
-function chooseUnusedCluster(
-  { name, region }: CreateOptions,
-  status: InstallationStatus,
-  isTaken: (cluster: string) => boolean,
-): ClusterStatus | undefined {
-  const { clusters, keyStores = [] } = status;
-  const isUsed = (one: string): boolean =>
-    isForKms(status, one) || backsKeyStore(status, one) || isTaken(one);
-  const unused = clusters.filter((one) => !isUsed(one.id) && one.region === (region ?? one.region));
-  const [first, ...others] = unused.filter(({ state }) => state === 'ACTIVE');
-  if (first && others.length === 0) return first;
-  if (first) {
-    const choices = [first, ...others].map((one) => `--cluster ${one.id}`).join(' or ');
-    throw mistake(`Several clusters could back the key store. Add ${choices}.`);
-  }
-  const existing = keyStores.find(
-    (store) => store.name === name && store.region === (region ?? store.region),
-  );
-  if (existing) {
-    const next = ' To connect it, run: ' + sh`keyspan key-store connect ${existing.id}`;
-    const advice = existing.state === 'CONNECTED' ? '' : next;
-    throw mistake(`A key store named ${name} already exists.${advice}`);
-  }
-  return undefined;
 }

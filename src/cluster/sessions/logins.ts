@@ -105,8 +105,8 @@ export class Logins {
     const { members, users } = this.#options;
     await waitForAnyHsm(members, deadlineIn(LIMITS.request_timeout_ms));
     const attempt = (): Promise<ClusterSession> => this.#attemptLogin(user, sender);
-    const isWatched = 'failedLogins' in users && user.username.toLowerCase() === USERS.cryptoUser;
-    return await (isWatched ? users.failedLogins.attempt(attempt) : attempt());
+    const isWatched = 'locks' in users && user.username.toLowerCase() === USERS.cryptoUser;
+    return await (isWatched ? users.locks.failedLogins.attempt(attempt) : attempt());
   }
 
   async #attemptLogin(user: SessionLoginsOptions, sender?: Sender): Promise<ClusterSession> {
@@ -124,8 +124,8 @@ export class Logins {
     const refusal = mostDecisive(locked) ?? mostDecisive(outcomes) ?? otherwise;
     const isCounted = !user.isRepeated && isKeyspanError(refusal, 'HsmCredentialsRefused');
     if (isCounted) await users.syncLock(user.username, sender);
-    if (!user.isRepeated && isKeyspanError(refusal, 'HsmUserLocked') && 'failedLogins' in users) {
-      await users.noteLockedLogin(user.username, user.password, sender);
+    if (!user.isRepeated && isKeyspanError(refusal, 'HsmUserLocked') && 'locks' in users) {
+      await users.locks.noteLockedLogin(user.username, user.password, sender);
     }
     throw refusal;
   }

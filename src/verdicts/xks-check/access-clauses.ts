@@ -4,6 +4,7 @@ import { CAUSES } from './advice/causes.js';
 import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
 import { BASIC_CLAUSES } from './basic-clauses.js';
 import { CIPHER_CLAUSES } from './cipher-clauses.js';
+import { INTEGRITY_CLAUSES } from './integrity-clauses.js';
 import type { Clause } from './clause.js';
 import {
   buildRequest,
@@ -138,7 +139,13 @@ async function checkOverlappingKeys(first: Probe, second: Probe): Promise<void> 
 }
 
 async function checkBothKeys(first: Probe, keyId: string): Promise<void> {
-  const clauses = [BASIC_CLAUSES, REQUEST_CLAUSES, CIPHER_CLAUSES, AUTHENTICATION_CLAUSES].flat();
+  const clauses = [
+    BASIC_CLAUSES,
+    REQUEST_CLAUSES,
+    CIPHER_CLAUSES,
+    INTEGRITY_CLAUSES,
+    AUTHENTICATION_CLAUSES,
+  ].flat();
   const second = first.withKey(keyId);
   const repeated = clauses.filter(({ id }) => REPEATED_CLAUSES.has(id) && first.passed.has(id));
   const repeat = async (): Promise<void> => {

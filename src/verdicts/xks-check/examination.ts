@@ -3,6 +3,7 @@ import { AUTHORIZATION } from './access-clauses.js';
 import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
 import { BASIC_CLAUSES } from './basic-clauses.js';
 import { CIPHER_CLAUSES } from './cipher-clauses.js';
+import { INTEGRITY_CLAUSES } from './integrity-clauses.js';
 import type { Clause } from './clause.js';
 import { ERROR_CLAUSES, FORMAT_CLAUSES } from './error-clauses.js';
 import { Judge, type Finding, type UntestedClause } from './judge.js';
@@ -68,6 +69,7 @@ export const CLAUSES: readonly Clause[] = [
   ...BASIC_CLAUSES,
   ...REQUEST_CLAUSES,
   ...CIPHER_CLAUSES,
+  ...INTEGRITY_CLAUSES,
   ...LATER_CLAUSES,
   ...AUTHENTICATION_CLAUSES,
   AUTHORIZATION,
