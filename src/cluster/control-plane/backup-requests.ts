@@ -128,12 +128,12 @@ export class BackupRequests {
   }
 
   /**
-   * Sets or removes the resource policy.
+   * Sets the resource policy.
    * @throws KeyspanError CloudHsmInvalidRequestException
    */
-  setPolicy({ id }: BackupRecord, policy: string | null): Promise<BackupRecord> {
+  setPolicy({ id }: BackupRecord, policy: string): Promise<BackupRecord> {
     return this.#change(id, (record) => {
-      if (policy !== null) this.#requireState(record, 'READY');
+      this.#requireState(record, 'READY');
       return { policy };
     });
   }

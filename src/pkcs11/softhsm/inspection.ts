@@ -97,16 +97,8 @@ export function changeUserPin(
       login.user === CKU.SO
         ? encodePinChange('C_InitPIN', [newPin])
         : encodePinChange('C_SetPIN', [login.pin, newPin]);
-    try {
-      await relay(session, body);
-      return true;
-    } catch (error) {
-      // the PIN has changed since the login
-      if (error instanceof P11Failure && REFUSED.has(error.rv)) return false;
-      throw error;
-    } finally {
-      body.fill(0);
-    }
+    // it is refused if the PIN has changed since the login
+    return await relayPins(session, body);
   };
   return withSession(partition, change, CKF.SERIAL_SESSION | CKF.RW_SESSION);
 }
@@ -181,13 +173,24 @@ async function logIn(
   // this is not an application's attempt, so it must not show in the token's flags
   const { wrongPinFlags } = partition;
   try {
+    return await relayPins(session, body);
+  } finally {
+    partition.wrongPinFlags = wrongPinFlags;
+  }
+}
+
+/**
+ * Relays a request that contains PINs, and wipes it.
+ * @returns false if the token refuses a PIN
+ */
+async function relayPins(session: TokenSession, body: Buffer): Promise<boolean> {
+  try {
     await relay(session, body);
     return true;
   } catch (error) {
     if (error instanceof P11Failure && REFUSED.has(error.rv)) return false;
     throw error;
   } finally {
-    partition.wrongPinFlags = wrongPinFlags;
     body.fill(0);
   }
 }

@@ -119,7 +119,7 @@ test('never-expiring and shared states can be reverted', async () => {
   }
   await scene.requests.setPolicy(now(), '{"a":1}');
   expect(now().policy).toBe('{"a":1}');
-  await scene.requests.setPolicy(now(), null);
+  await scene.requests.removePolicy(now());
   expect(now().policy).toBeNull();
 });
 

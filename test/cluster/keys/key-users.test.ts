@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterSession } from '../../../src/cluster/sessions/cluster-session.js';
 import { USERS } from '../../../src/cluster/records/new-cluster.js';
@@ -6,11 +7,9 @@ import { formatCheck } from '../../../src/cli/clusters/check-text.js';
 import { newCall } from '../../../src/core/call.js';
 import { KeyspanError } from '../../../src/core/errors.js';
 import type { HsmId } from '../../../src/core/ids.js';
-import {
-  InstallationSnapshots,
-  type InstallationSnapshotsOptions,
-} from '../../../src/operator/snapshots/installation-snapshots.js';
+import type { InstallationSnapshots } from '../../../src/operator/snapshots/installation-snapshots.js';
 import type { HsmOperation } from '../../../src/protocol/hsm/frames.js';
+import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
 import { ClusterFixture } from '../../support/cluster/cluster-fixture.js';
 import {
   drainRequests,
@@ -18,6 +17,7 @@ import {
   holdRequest,
   interceptNext,
 } from '../../support/cluster/held-requests.js';
+import { openSnapshots } from '../../support/cluster/snapshot-services.js';
 import { AES, getReference, useUsersScene } from '../../support/cluster/users-scene.js';
 import { HoldPoint } from '../../support/faults/hold-point.js';
 import { refusedWith } from '../../support/refusal.js';
@@ -148,31 +148,10 @@ describe('deleting a user', () => {
 
 describe('a snapshot', () => {
   /** Snapshots of an installation that has nothing but the cluster. */
-  function openSnapshots(): InstallationSnapshots {
-    const nothing = (): void => undefined;
-    const retainFiles = async (copy: () => Promise<object>) => ({
-      ...(await copy()),
-      releaseFiles: nothing,
-    });
-    const snapshots = new InstallationSnapshots({
-      store: scene.fixture.store,
-      clusters: () => [scene.cluster],
-      kms: {
-        write: nothing,
-        forget: nothing,
-        settle: nothing,
-        holdAttachments: (restore: () => unknown) => restore(),
-      },
-      s3: {
-        load: async () => ({
-          retainFiles,
-          holdCommits: (restore: () => unknown) => restore(),
-          restoreFiles: (_: object, commit: () => unknown) => commit(),
-        }),
-      },
-      events: { operatorEvent: nothing },
-      guard: { noteChange: nothing, requireRestorable: nothing },
-    } as unknown as InstallationSnapshotsOptions);
+  function openClusterSnapshots(): InstallationSnapshots {
+    const { store } = scene.fixture;
+    const sealer = new Sealer(new InstallationKey(randomBytes(32)));
+    const snapshots = openSnapshots({ store, sealer, clusters: () => [scene.cluster] });
     onTestFinished(() => snapshots[Symbol.asyncDispose]());
     return snapshots;
   }
@@ -181,7 +160,7 @@ describe('a snapshot', () => {
     'that removes a user fails its key after %s',
     async (operation) => {
       const { members } = scene.cluster;
-      const snapshots = openSnapshots();
+      const snapshots = openClusterSnapshots();
       const { id } = await snapshots.take();
       const user = await scene.addUser();
       const targets = operation === 'insert' ? members.map((member) => [member]) : [members];
@@ -197,7 +176,7 @@ describe('a snapshot', () => {
 
   test('does not give a new key to an earlier user of the same name', async () => {
     const earlier = await scene.addUser();
-    const snapshots = openSnapshots();
+    const snapshots = openClusterSnapshots();
     const { id } = await snapshots.take();
     await scene.deleteUser(earlier);
     const later = await scene.addUser(earlier.username);
@@ -212,7 +191,7 @@ describe('a snapshot', () => {
 
   test('deletes a key whose commit is under way', async () => {
     const { store } = scene.fixture;
-    const snapshots = openSnapshots();
+    const snapshots = openClusterSnapshots();
     const { id } = await snapshots.take();
     const user = await scene.addUser();
     const generated = holdAnswer(scene.cluster.members, 'key-generate');
@@ -237,7 +216,7 @@ describe('a snapshot', () => {
     'keeps the new key of an unchanged user, without HSM %s',
     async (at) => {
       const user = await scene.addUser();
-      const snapshots = openSnapshots();
+      const snapshots = openClusterSnapshots();
       const { id } = await snapshots.take();
       if (at !== undefined) await stopUntilTestEnds(scene.cluster.members[at].id);
       const hold = holdAnswer(scene.cluster.members, 'key-generate');
@@ -253,7 +232,7 @@ describe('a snapshot', () => {
   test('has the owner of each of its keys', async () => {
     const { members } = scene.cluster;
     await scene.generateKey(await scene.addUser());
-    const snapshots = openSnapshots();
+    const snapshots = openClusterSnapshots();
     const hold = holdAnswer(members, 'backup-keys');
     const taking = snapshots.take();
     await hold.reached;
