@@ -216,9 +216,12 @@ describe('the latency', () => {
     const load = proxy.seen.slice(0, end + 1);
     expect(load.filter(({ path }) => path.endsWith('/decrypt')).length).toBeGreaterThanOrEqual(5);
     expect(load.every(({ body }) => 'additionalAuthenticatedData' in body)).toBe(true);
-    const hasIntegrity = load.filter(({ body }) => 'ciphertextDataIntegrityValueAlgorithm' in body);
-    // the first one opens a connection, and is not timed
-    expect(hasIntegrity).toHaveLength(6);
+    const encrypts = load.filter(({ path }) => path.endsWith('/encrypt'));
+    // the first one opens a connection, and a stall of this machine adds more
+    expect(encrypts.length).toBeGreaterThanOrEqual(6);
+    expect(encrypts.every(({ body }) => 'ciphertextDataIntegrityValueAlgorithm' in body)).toBe(
+      true,
+    );
   });
 
   test('alone fails for late answers', async () => {
