@@ -2,9 +2,9 @@
 # May the old cluster go? Compares two AWS CloudHSM clusters, and tries each KMS key of their key store.
 # "Comparing two clusters" in Keyspan's docs/guides/review-a-cluster.md explains it.
 #
-#     bash compare-clusters.sh OLD NEW [STORE]                  may OLD go?
-#     bash compare-clusters.sh --before-move NEW STORE [OLD]    may the key store move to NEW?
-#     bash compare-clusters.sh --try CLUSTER [STORE]            does each KMS key work on CLUSTER?
+#     bash compare-clusters.sh OLD NEW [STORE]                          may OLD go?
+#     bash compare-clusters.sh --before-move NEW STORE [OLD [ADMIN]]    may the key store move to NEW?
+#     bash compare-clusters.sh --try CLUSTER [STORE]                    does each KMS key work on CLUSTER?
 #
 # The exit code is 0 for yes, 1 for no, and 2 after an error. The script changes nothing in AWS, and writes key-trials.json here.
 # It needs Linux, jq, the AWS CLI, and a cloudhsm-cli that is configured for the clusters.
@@ -17,7 +17,7 @@
 # user does not accept that user's keys. A name that matches nothing is an error.
 #
 # With --before-move, GIVE_UP_KEYS names the KMS keys that may move without their material. They stop working. If you name OLD, the
-# script also logs in there, and lists what differs.
+# script also lists what differs from that cluster. It logs in there only as the ADMIN whom you name.
 # shellcheck disable=SC2016 # the variables in single quotes are jq's
 case ${BASH_VERSION:-0.0} in
   [0-3].* | 4.[0-3].*) echo "compare-clusters.sh needs bash 4.4 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 2 ;;
@@ -133,25 +133,23 @@ stop_after_call() { stop "$(jq -Rr "$DEFINITIONS printable" "$WORK/output" "$WOR
 # runbook_classify STATUS ERRORS: prints "succeeded", "refused CODE" or "unknown CODE" for a run of the AWS CLI. CODE may be empty.
 # A caller's RUNBOOK_UNSURE_CODE counts as unknown too. runbook.sh and compare-clusters.sh can each run alone, so both have this function.
 runbook_classify() {
-  local code word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
+  local codes code='' word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
   local unsure='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout|^(Unavailable|408|429|5[0-9][0-9])$'
   local lost='connect to (the endpoint|proxy)|(Connect|Read) timeout on endpoint|Connection (was closed|reset|aborted|broken)|EOF occurred'
   if (($1 == 0)); then echo succeeded && return 0; fi
   # After the colours, these are the CLI's formats: legacy and enhanced, json, yaml, text, and table in its two layouts.
-  code=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
+  codes=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
     -e "s/.*An error occurred \($word\).*/\1/p" \
     -e "s/.*\"Code\": *\"$word\".*/\1/p" \
     -e "s/^Code: '?$word.*/\1/p" \
     -e "s/^$word$tab.*/\1/p" \
     -e "s/^\| *Code *\| *$word *\|\$/\1/p" \
-    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -m 1 -vxE 'Code|Message') || true
-  if [[ -z $code ]]; then
-    if [[ $2 =~ $lost ]]; then echo unknown; else echo refused; fi
-  elif [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then
-    echo "unknown $code"
-  else
-    echo "refused $code"
-  fi
+    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -vxE 'Code|Message') || true
+  # The errors may be those of several requests.
+  for code in $codes; do
+    if [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then echo "unknown $code" && return 0; fi
+  done
+  if [[ $2 =~ $lost ]]; then echo unknown; else echo "refused${code:+ $code}"; fi
 }
 # attempt_aws WORD…: repeats the request while its answer is unknown, and sets ERROR_CODE. Requests that fail in a row share one deadline.
 attempt_aws() {
@@ -176,6 +174,7 @@ call_hsm() { attempt_hsm "$@" || { sleep 1 && attempt_hsm "$@"; } || stop_after_
 call_hsm_as() {
   local variable hint=''
   variable=$(name_password "$1" "$3")
+  [[ -n ${!variable:-} ]] || stop "$variable is not exported."
   if [[ $1 == "$NEW" && $variable != NEW_* ]]; then hint="If the password differs in $1, export NEW_$variable."; fi
   CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1" || stop_after_call \
     "cloudhsm-cli $4 $5 has failed for $3 in $1." \
@@ -755,8 +754,8 @@ print_answer() {
   esac
 }
 
-USAGE='Usage: compare-clusters.sh OLD NEW [STORE] | --before-move NEW STORE [OLD] | --try CLUSTER [STORE]'
-(($# == 2 || $# == 3)) || [[ $# == 4 && $1 == --before-move ]] || stop "$USAGE"
+USAGE='Usage: compare-clusters.sh OLD NEW [STORE] | --before-move NEW STORE [OLD [ADMIN]] | --try CLUSTER [STORE]'
+(($# == 2 || $# == 3)) || [[ $# =~ ^[45]$ && $1 == --before-move && ${5:-} =~ ^[A-Za-z0-9_]*$ ]] || stop "$USAGE"
 OLD=''
 NEW=$2
 STORE=${3:-}
@@ -788,7 +787,7 @@ STEP='reading the clusters and their users'
 read_users "$NEW"
 is_running "$NEW" || stop "$NEW has no active HSM, or is not in this region."
 if [[ -n $OLD ]]; then on_old_cluster read_users "$OLD"; fi
-OLD_ADMIN=$(find_admin "$OLD")
+if [[ $QUESTION == go ]]; then OLD_ADMIN=$(find_admin "$OLD"); else OLD_ADMIN=${5:-}; fi
 NEW_ADMIN=$(find_admin "$NEW")
 STEP='looking for the key store'
 find_store

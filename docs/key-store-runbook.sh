@@ -560,7 +560,7 @@ store_field() { jq -r "$1" "$WORK/store"; }
 store_state() { store_field .ConnectionState; }
 
 # KMS is eventually consistent, so a description can show an earlier state. These files in $WORK hold what the script knows better:
-#   sent-ACTION      the result of a request that has or may have changed the store
+#   sent-ACTION      the results of the requests that have or may have changed the store
 #   store-before     the description from before the disconnection. Seeing it again proves nothing
 #   disconnected     the script has seen its disconnection, or an earlier run may have made one
 read_store() {
@@ -589,7 +589,7 @@ send_change() (
   trap '' "${SIGNALS[@]}"
   aws kms "$1-custom-key-store" --custom-key-store-id "$STORE" "${@:2}" > /dev/null 2> "$WORK/errors" || status=$?
   result=$(find_result "$status")
-  [[ $result == refused* ]] || echo "$result" > "$WORK/sent-$1"
+  [[ $result == refused* ]] || echo "$result" >> "$WORK/sent-$1"
   cat "$WORK/errors" >&2
   return "$status"
 )
@@ -646,9 +646,11 @@ connect_store() {
     await_store "$connecting"
   fi
   [[ $(store_state) == CONNECTED ]] || fail "$STORE is $(store_state) with $(store_field .ConnectionErrorCode), so none of its keys works."
-  [[ ! -e $WORK/sent-disconnect ]] ||
+  # A request that was throttled each time has left nothing to show.
+  if grep -qsv Throttl "$WORK/sent-disconnect"; then
     fail "KMS has agreed to connect $STORE, and lists it as connected. It never showed the disconnection, so that may be out of date."
-  rm -f "$WORK/disconnected"
+  fi
+  rm -f "$WORK"/{sent-*,store-before,disconnected}
   echo "$STORE is connected to $CLUSTER."
 }
 # A failed store must be disconnected before it can connect again.
@@ -1140,7 +1142,7 @@ check_way_back() {
 # The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
 check_move() {
   step "checking whether $NEW_CLUSTER has every KMS key"
-  DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE" ${ANSWERING_CLUSTER:+"$ANSWERING_CLUSTER"}
+  DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE" ${ANSWERING_CLUSTER:+"$CLUSTER" "$SOURCE_ADMIN"}
 }
 # Everything that a move does before its outage
 prepare_move() {
@@ -1249,56 +1251,49 @@ stage_move() {
 
 # Trying a key after the move
 
-# Prints the ARNs of the store's keys that may be enabled. While a store is disconnected, those are Unavailable.
-list_store_keys() {
-  local arn
-  if [[ -e $WORK/described-keys ]]; then
-    awk '$2 == "Enabled" || $2 == "Unavailable" { print $1 }' "$WORK/described-keys"
-  else
-    for arn in $(runbook_retry query 'Keys[].KeyArn' kms list-keys); do print_if_usable "$arn" || true; done
-  fi
+# While a store is disconnected, its enabled keys are Unavailable.
+is_usable_state() { [[ $1 == Enabled || $1 == Unavailable ]]; }
+# Prints lines of "ARN [STATE]". A run that has found the store moved already has described no key.
+list_candidates() {
+  if [[ -e $WORK/described-keys ]]; then cat "$WORK/described-keys" && return 0; fi
+  runbook_retry query 'Keys[].[KeyArn]' kms list-keys || true
 }
-print_if_usable() {
-  describe_kms_key "$1" | jq -re --arg store "$STORE" 'select(.CustomKeyStoreId == $store and (.KeyState | IN("Enabled", "Unavailable"))).Arn'
-}
+# find_key_state ARN: prints nothing unless the key is known to be in the store
+find_key_state() { { (describe_kms_key "$1") || true; } | jq -r --arg store "$STORE" 'select(.CustomKeyStoreId == $store).KeyState'; }
 # is_excused ARN: whether the operator has given up or accepted the key
 is_excused() {
   local names="${GIVE_UP_KEYS:-} ${ACCEPT:-} "
   [[ " ${names,,}" =~ [[:space:]/]"${1##*/}"[[:space:]] ]]
 }
-choose_keys() {
-  local arn count=0
-  while ((count < KEYS_TO_TRY)) && read -r arn; do
-    if ! is_excused "$arn"; then echo "$arn" && count=$((count + 1)); fi
-  done
+# try_key ARN: if it fails, it adds a line of "ARN RESULT CODE" to $WORK/trials
+try_key() {
+  local result
+  if aws kms generate-data-key-without-plaintext --key-id "$1" --key-spec AES_256 > /dev/null 2> "$WORK/errors"; then return 0; fi
+  result=$(find_result 1)
+  # A key whose deletion has just been scheduled gets the first error too.
+  if [[ $result =~ (KMSInvalidState|KeyUnavailable)Exception && $(find_key_state "$1") != PendingDeletion ]]; then
+    result="unusable ${result#* }"
+    echo "$1 (${result#* })" >> "$WORK/unusable"
+  fi
+  echo "$1 $result" >> "$WORK/trials"
+  return 1
 }
-# try_keys ARN…: stops at the first key that works. It writes the others to $WORK/trials, with lines of "ARN RESULT CODE".
+# Stops at the first key that works.
 try_keys() {
-  local arn result
+  local arn state
   : > "$WORK/trials"
-  for arn; do
-    if aws kms generate-data-key-without-plaintext --key-id "$arn" --key-spec AES_256 > /dev/null 2> "$WORK/errors"; then
-      echo "KMS can use $arn on $NEW_CLUSTER. The stage gate tries the other keys."
-      return 0
-    fi
-    result=$(find_result 1)
-    # A key whose deletion has just been scheduled gets the first error too.
-    if [[ $result =~ (KMSInvalidState|KeyUnavailable)Exception && $(describe_kms_key "$arn" | jq -r .KeyState) != PendingDeletion ]]; then
-      result="unusable ${result#* }"
-      echo "$arn (${result#* })" >> "$WORK/unusable"
-    fi
-    echo "$arn $result" >> "$WORK/trials"
-  done
+  while (($(wc -l < "$WORK/trials") < KEYS_TO_TRY)) && read -ru 5 arn state; do
+    if is_excused "$arn" || ! is_usable_state "${state:-$(find_key_state "$arn")}"; then continue; fi
+    if try_key "$arn"; then echo "KMS can use $arn on $NEW_CLUSTER. The stage gate tries the other keys." && return 0; fi
+  done 5< "$WORK/candidates"
   return 1
 }
 # The keys of a store that has just connected can still count as unavailable, so that answer is doubted for a while too.
 check_keys() {
-  local arns deadline
+  local deadline=$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))
   step "trying a key of $STORE"
-  list_store_keys > "$WORK/store-keys"
-  mapfile -t arns < <(choose_keys < "$WORK/store-keys")
-  deadline=$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))
-  until try_keys "${arns[@]}"; do
+  list_candidates > "$WORK/candidates"
+  until try_keys; do
     if ((SECONDS < deadline)) && grep -qE ' (unknown|unusable)' "$WORK/trials"; then sleep 2 && continue; fi
     if [[ -s $WORK/unusable ]]; then report_unusable_keys; fi
     echo "Not checked: whether KMS can use a key on $NEW_CLUSTER. The script found no key that it could try."

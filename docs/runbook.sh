@@ -34,25 +34,23 @@ cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters cluste
 # runbook_classify STATUS ERRORS: prints "succeeded", "refused CODE" or "unknown CODE" for a run of the AWS CLI. CODE may be empty.
 # A caller's RUNBOOK_UNSURE_CODE counts as unknown too. runbook.sh and compare-clusters.sh can each run alone, so both have this function.
 runbook_classify() {
-  local code word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
+  local codes code='' word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
   local unsure='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout|^(Unavailable|408|429|5[0-9][0-9])$'
   local lost='connect to (the endpoint|proxy)|(Connect|Read) timeout on endpoint|Connection (was closed|reset|aborted|broken)|EOF occurred'
   if (($1 == 0)); then echo succeeded && return 0; fi
   # After the colours, these are the CLI's formats: legacy and enhanced, json, yaml, text, and table in its two layouts.
-  code=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
+  codes=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
     -e "s/.*An error occurred \($word\).*/\1/p" \
     -e "s/.*\"Code\": *\"$word\".*/\1/p" \
     -e "s/^Code: '?$word.*/\1/p" \
     -e "s/^$word$tab.*/\1/p" \
     -e "s/^\| *Code *\| *$word *\|\$/\1/p" \
-    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -m 1 -vxE 'Code|Message') || true
-  if [[ -z $code ]]; then
-    if [[ $2 =~ $lost ]]; then echo unknown; else echo refused; fi
-  elif [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then
-    echo "unknown $code"
-  else
-    echo "refused $code"
-  fi
+    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -vxE 'Code|Message') || true
+  # The errors may be those of several requests.
+  for code in $codes; do
+    if [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then echo "unknown $code" && return 0; fi
+  done
+  if [[ $2 =~ $lost ]]; then echo unknown; else echo "refused${code:+ $code}"; fi
 }
 # runbook_is_transient ERRORS: whether the answer to a failed request is unknown
 runbook_is_transient() { [[ $(runbook_classify 1 "$1") == unknown* ]]; }

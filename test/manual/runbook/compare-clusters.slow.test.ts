@@ -290,6 +290,16 @@ test('the old cluster may go only when nothing is missing or untried', MANY_STEP
     expectAnswer(await clusters.checkMove(), 1, `Missing: the material of ${laterArn}.`);
   });
 
+  await step('before a move, it logs in to the old cluster only as a named admin', async () => {
+    const words = ['--before-move', clusters.newId, old.store.CustomKeyStoreId, old.id];
+    const countLogins = async (...admin: string[]) =>
+      (await clusters.run([...words, ...admin])).calls.filter((call) =>
+        call.includes(`${old.id} as admin`),
+      ).length;
+    expect(await countLogins()).toBe(0);
+    expect(await countLogins('admin')).toBeGreaterThan(0);
+  });
+
   await step("another key with a KMS key's label", async () => {
     const impostor = { 'key-reference': '0x0000000000000bad', attributes: { label: laterArn } };
     const BREAKAGE = answerWith({ matched_keys: [impostor], total_key_count: 1 });

@@ -73,6 +73,32 @@ test('a move is not misled by descriptions that are out of date', MANY_STEPS, as
   });
 });
 
+test('a move that stops knows which of its own requests have worked', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const { old } = await rehearsal.prepareMove();
+  const variables = { WAIT_TIMEOUT: '3', AWS_MAX_ATTEMPTS: '1', STORE_NAME: 'shop' };
+
+  await step('a disconnection that is only throttled is no outage', async () => {
+    const action = 'kms:DisconnectCustomKeyStore';
+    await rehearsal.keyspan.fault({ action, error: 'ThrottlingException', times: 1_000 });
+    const outcome = await rehearsal.runStages('move', variables);
+    expect(outcome).toMatchObject(saying(2, `is connected to ${old}`));
+    await rehearsal.run('fault clear');
+  });
+
+  await step("an earlier stage's update is not taken for that of the move", async () => {
+    await rehearsal.run('key-store disconnect shop');
+    const passwords = '--password-file PASSWORD --admin-password-file PASSWORD';
+    await rehearsal.run(`user change-password kmsuser --cluster ${old} ${passwords}`);
+    await rehearsal.runStages('store', variables);
+    const action = 'kms:UpdateCustomKeyStore';
+    await rehearsal.keyspan.fault({ action, error: 'AccessDeniedException', nth: 2 });
+    const outcome = await rehearsal.runStages('store move', variables);
+    expect(outcome).toMatchObject(saying(2, 'The stage move has stopped while updating'));
+    expect(await rehearsal.findWorkingCluster()).toBe(old);
+  });
+});
+
 test('a move fails if KMS calls a key unusable, and none works', MANY_STEPS, async () => {
   const rehearsal = await RunbookRehearsal.start();
   const { old, restored } = await rehearsal.prepareMove();

@@ -84,6 +84,11 @@ test('both scripts that can run alone classify a request alike', () => {
   expect(first[0]).toBe(second[0]);
 });
 
+test('a command is repeated although an earlier request of it was refused', async () => {
+  const errors = 'An error occurred (NotFoundException)\nAn error occurred (ThrottlingException)';
+  expect(await runFunctions(`${failing(errors, 'mkdir first')}\n${AWAIT}`)).toContain('done');
+});
+
 test('a wait does not repeat a refused request', async () => {
   const refusal = failing('An error occurred (AccessDeniedException)', 'mkdir first');
   await expect(runFunctions(`${refusal}\n${AWAIT}`)).rejects.toThrow('AccessDeniedException');
