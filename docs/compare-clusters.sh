@@ -657,7 +657,7 @@ list_differences() {
 print_differences() {
   list_differences > "$WORK/differences"
   [[ -s $WORK/differences ]] || echo 'Nothing that was compared.' > "$WORK/differences"
-  printf '\n%s\n' 'What differs between the two clusters:'
+  printf '\n%s\n' "What differs between the old cluster, ${OLD:-$STORE_CLUSTER}, and the new one, $NEW:"
   cat "$WORK/differences"
   echo 'Passwords, second factors and approval keys are not compared. The new cluster has those of its backup.'
 }
@@ -725,9 +725,12 @@ advise_on_lost_keys() {
   if is_lost_there; then
     echo "If no HSM or backup has the material of one of these KMS keys, name the key in GIVE_UP_KEYS. Its ciphertexts stay unreadable."
     sed 's/^/  /' "$WORK/lost-keys"
+    if grep -qs ' DEGRADED$' "$WORK/$STORE_CLUSTER.hsms"; then
+      echo "$STORE_CLUSTER has degraded HSMs, which may have the material and may come back. Wait for them if you can, or ask AWS's support."
+    fi
   else
-    echo "Not checked: whether $STORE_CLUSTER still has the missing material. If one of its HSMs answers, export the password of one of"
-    echo "its admins, and run the runbook's stage prepare, which copies it. Otherwise, see \"Moving after a disaster\" in the runbook's reference."
+    echo "Not checked: whether $STORE_CLUSTER still has the missing material. The runbook's stage prepare copies it, if this machine reaches"
+    echo "that cluster and has an admin's password there. If its HSMs are dead, see \"Moving after a disaster\" in the runbook's reference."
   fi
 }
 

@@ -600,7 +600,7 @@ try_change() {
   read_store
   [[ $(store_field "$1") == true ]] || return 1
   [[ ! -e $WORK/store-before || $(< "$WORK/store") != "$(< "$WORK/store-before")" ]] || return 1
-  echo "The request to $2 $STORE has taken effect anyway."
+  echo "The request to $2 $STORE has taken effect anyway." >&2
 }
 # change_store RESULT ACTION [OPTION…]: if KMS objects to a state that it has just shown, one of its two answers is out of date
 change_store() { RUNBOOK_UNSURE_CODE=CustomKeyStoreInvalidStateException runbook_retry try_change "$@"; }
@@ -1004,6 +1004,7 @@ explain_calling_off() {
   (($(count_active_hsms) > 0)) || return 0
   echo "The HSMs of $1 are billed by the hour. To call off the replacement, and delete that cluster, run:"
   print_swapped_command "$1" retire
+  echo 'If it objects to users or keys that you have deleted since the backup, do not copy them, but name them in ACCEPT.'
 }
 compare_sizes() {
   local old new
@@ -1053,7 +1054,9 @@ require_clone() {
 reach_source() {
   (($(count_active_hsms) > 0)) || return 1
   if (reach_keys); then return 0; fi
-  [[ $(store_state) != CONNECTED ]] || fail 'If its HSMs have failed, disconnect the store, and repeat the stage:' \
+  [[ $(store_state) != CONNECTED ]] || fail \
+    "If the store's keys still work, only this machine is cut off. If they fail too, the HSMs have failed. Only in that case," \
+    'disconnect the store, which stops all its keys, and repeat the stage:' \
     "  aws kms disconnect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
   return 1
 }
@@ -1137,6 +1140,7 @@ check_way_back() {
   [[ -s $WORK/obstacles ]] || return 0
   echo "Warning: the way back is CLOSED. If the move fails, KMS will be unable to connect to $CLUSTER again."
   cat "$WORK/obstacles"
+  echo 'This does not stop a move.'
 }
 
 # The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
@@ -1165,7 +1169,7 @@ switch_store() {
   OUTAGE=begun
   echo "Disconnecting $STORE. None of its keys works until it is connected again."
   disconnect_store
-  # Until now, anyone could create a KMS key on the old cluster.
+  echo 'Checking once more, because until now anyone could create a KMS key on the old cluster.'
   copy_missing
   check_move
   on "$NEW_CLUSTER" switch_cluster
@@ -1296,8 +1300,8 @@ check_keys() {
   until try_keys; do
     if ((SECONDS < deadline)) && grep -qE ' (unknown|unusable)' "$WORK/trials"; then sleep 2 && continue; fi
     if [[ -s $WORK/unusable ]]; then report_unusable_keys; fi
-    echo "Not checked: whether KMS can use a key on $NEW_CLUSTER. The script found no key that it could try."
-    sed 's/^/  /' "$WORK/trials"
+    echo "Not checked: whether KMS can use a key on $NEW_CLUSTER. Keys that were tried: $(wc -l < "$WORK/trials"), and none was seen working."
+    awk '{ print "  " $1 " (" ($3 ? $3 : "no answer") ")" }' "$WORK/trials"
     return 0
   done
 }
@@ -1354,7 +1358,7 @@ reconnect_store() {
 }
 is_connected() { [[ $(store_state) == CONNECTED ]] && ! may_be_disconnected; }
 # print_command FROM TO STAGE
-print_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 ${STORE:+STORE=$STORE }bash $(printf %q "$0") $3"; }
+print_command() { echo "  CLUSTER=$1 NEW_CLUSTER=$2 ${STORE:+STORE=$STORE }AWS_REGION=$AWS_REGION bash $(printf %q "$0") $3"; }
 # print_swapped_command NEW STAGE: for the way from that cluster back to the old one
 print_swapped_command() {
   print_command "$1" "$OLD_CLUSTER" "$2"
@@ -1370,6 +1374,7 @@ end_outage() {
   isolate reconnect_store
   if is_connected; then
     rm -f "disconnected-$STORE"
+    [[ $(store_field .CloudHsmClusterId) != "${NEW_CLUSTER:-}" ]] || echo 'The store has moved, but no key has been tried yet.'
     print_next_command
     return 0
   fi
@@ -1539,6 +1544,10 @@ format_variables() {
 }
 print_next_command() {
   if [[ -e $WORK/next ]]; then cat "$WORK/next" && return 0; fi
+  if [[ $STAGE =~ ^(prepare|move)$ && -s $WORK/store && $(store_state) == DISCONNECTED ]]; then
+    echo "$STORE is disconnected, so none of its keys works. To connect it to $(store_field .CloudHsmClusterId) again, run:"
+    echo "  aws kms connect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
+  fi
   echo 'Remove any cause that is named above, and repeat the stage:'
   echo "  ${GIVEN_VARIABLES}bash $(printf %q "$0") ${REMAINING_STAGES[*]}"
 }

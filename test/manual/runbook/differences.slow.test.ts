@@ -49,6 +49,13 @@ test('prepare, move and gate list what has changed since the backup', MANY_STEPS
     expect(outcome.output).not.toContain('GIVE_UP_KEYS');
   });
 
+  await step('a refused move says how to connect a store that it found disconnected', async () => {
+    await run('key-store disconnect shop');
+    const { output } = await rehearsal.runStages('move');
+    await rehearsal.shell(findCommand(output, 'aws kms connect'));
+    await expect.poll(() => rehearsal.findWorkingCluster()).toBe(old);
+  });
+
   await step('a copy is tried twice', async () => {
     breakCopies(rehearsal, 'once');
     expect(await rehearsal.runStages('prepare')).toMatchObject(saying(0, 'Copied the key'));
