@@ -239,7 +239,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
    */
   // oxlint-disable typescript/no-explicit-any, typescript/unified-signatures
   close(this: any, options?: { readonly drain?: boolean }): Promise<void>;
-  close(options?: undefined): Promise<void>;
+  close(this: any, options?: undefined): Promise<void>;
   close(this: never, ignored?: any): Promise<void>;
   close(options?: { readonly drain?: boolean }): Promise<void>;
   // oxlint-enable typescript/no-explicit-any, typescript/unified-signatures

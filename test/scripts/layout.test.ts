@@ -12,7 +12,7 @@ test('the files at the top of scripts are commands', () => {
     const isExecutable = (statSync(join(SCRIPTS, name)).mode & 0o100) !== 0;
     return !isExecutable;
   });
-  expect(others.toSorted()).toEqual(['RELEASING.md', 'lib.sh']);
+  expect(others.toSorted()).toEqual(['README.md', 'RELEASING.md', 'lib.sh']);
 });
 
 test('each script has its types checked, unless it is older than that check', () => {

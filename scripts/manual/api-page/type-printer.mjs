@@ -51,7 +51,11 @@ export class TypePrinter {
 
   /** `(parameter: type): result` for each overload, or with another separator before the result. */
   signatures(type, separator = ': ') {
-    return this.#checker.getSignaturesOfType(type, SignatureKind.Call).map((signature) => {
+    // overloads that declare `this` only help the compiler (src/client/DESIGN.md)
+    const isForCallers = ({ declaration }) =>
+      declaration?.resolve().parameters[0]?.name.text !== 'this';
+    const overloads = this.#checker.getSignaturesOfType(type, SignatureKind.Call);
+    return overloads.filter(isForCallers).map((signature) => {
       const parameters = signature.getParameters().map((symbol) => {
         const node = symbol.valueDeclaration.resolve();
         const text = this.quote(node.type) ?? this.print(this.#checker.getTypeOfSymbol(symbol));
