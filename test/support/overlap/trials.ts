@@ -73,8 +73,12 @@ export class Trials<S extends Scene> {
     await this.#begin();
     await daemon.watch();
     const results = await new Run(operation, this.#scene, 0).results;
+    if (operation.continues) await daemon.waitUntilIdle();
+    // an overlap does not wait for later work either, such as the backup after an HSM's removal
+    for (let exchanges = 0; exchanges < QUIET_EXCHANGES; exchanges += 1) await daemon.settle();
+    const points = await daemon.listPoints();
     await daemon.waitUntilIdle();
-    return { results, points: await daemon.listPoints() };
+    return { results, points };
   }
 
   /** Runs these steps one at a time. A step that is not among them has no result. */
