@@ -22,7 +22,7 @@ export const ADMIN_PASSWORD = `-it's "a" $ecret\\&`;
 /**
  * Runs before the script sends a request.
  * @param requests the actions so far, including this one, such as `list-keys`
- * @returns a `LateAnswer` to keep the request from being sent
+ * @returns a `LateAnswer`, which the AWS CLI then gets in place of Keyspan's
  */
 type Intervention = (requests: readonly string[], script: ChildProcess) => unknown;
 
@@ -48,9 +48,8 @@ export class RunbookRehearsal {
     this.env = { ...keyspan.env, ...settings, PATH, PASSWORD_OF_ADMIN: ADMIN_PASSWORD };
     writeFileSync(join(this.folder, 'password'), ADMIN_PASSWORD);
     const shim = `#!/bin/sh
-      answer=$(curl -s --noproxy '*' -d "$2" "$OBSERVER")
-      [ -z "$answer" ] || exec printf '%s\\n' "$answer"
-      exec '${awsFolder}/aws' "$@"`;
+      endpoint=$(curl -s --noproxy '*' -d "$2" "$OBSERVER")
+      exec '${awsFolder}/aws' "$@" \${endpoint:+--endpoint-url "$endpoint"}`;
     writeFileSync(join(this.folder, 'aws'), shim, { mode: 0o700 });
   }
 
@@ -108,10 +107,15 @@ export class RunbookRehearsal {
   /** The script leads a process group, as it does at a terminal. */
   async runStages(stages: string, variables = {}, intervene?: Intervention) {
     const requests: string[] = [];
+    let lateAnswer: LateAnswer | undefined;
     const observe = async (request: IncomingMessage, response: ServerResponse) => {
-      requests.push(await text(request));
+      const body = await text(request);
+      if (request.url === '/late') return response.end(lateAnswer.text);
+      requests.push(body);
       const outcome = await intervene?.(requests, script);
-      response.end(outcome instanceof LateAnswer ? outcome.text : '');
+      lateAnswer = outcome instanceof LateAnswer ? outcome : undefined;
+      // the real CLI reads a late answer too, so that it applies the script's --query
+      return response.end(lateAnswer ? `${OBSERVER}/late` : '');
     };
     await using observer = createServer((request, response) => void observe(request, response));
     await once(observer.listen(0, '127.0.0.1'), 'listening');
