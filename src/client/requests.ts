@@ -23,8 +23,9 @@ export interface CallOptions {
   /** replaces the client's `requestTimeoutMs` */
   readonly timeoutMs?: number;
   /**
-   * The idempotency token. A request that is sent twice with the same token within ten minutes runs
-   * only once. By default, the client generates a token for each request that changes data.
+   * The idempotency token. A request that changes data or uses an approval runs only once, even if
+   * it is sent twice with the same token within ten minutes. By default, the client generates a
+   * token for each such request.
    */
   readonly token?: string;
   readonly signal?: AbortSignal;

@@ -31,7 +31,7 @@ export function CommandBar() {
           <code title={shown.command}>{shown.command}</code>
         ) : (
           <span class="muted">
-            Every button shows its command here. Press C on a button to copy it.
+            A button that makes a change shows its command here. Press C on it to copy that.
           </span>
         )}
         <span role="status">{shown && PHASES[shown.phase]}</span>
