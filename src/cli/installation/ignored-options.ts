@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import { readVariable } from '../../core/processes/environment.js';
+import { line } from '../../core/text/printable-text.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../../settings/flags.js';
-import { findPorts } from '../../settings/last-start.js';
+import { findPorts, readLastStart } from '../../settings/last-start.js';
 import { port } from '../../settings/setting-types.js';
 import { ALL_SETTINGS, type NamedSetting } from '../../settings/settings.js';
 
@@ -54,6 +56,23 @@ export function describeIgnoredVariables(
   return FLAGS.filter(({ name }) => [...FIXED, 'hsms'].includes(name))
     .filter(({ name, option }) => given[option] && given[option] !== running[name])
     .map((flag) => warn(flag.variable ?? '', explain(flag, running[flag.name], String)));
+}
+
+/** A warning about the flags and variables of the last start that a new one lacks, if any. */
+export function describeDroppedSettings(home: Home, given: DaemonOptions): string | undefined {
+  const { options = {}, variables = {} } = readLastStart(home) ?? {};
+  const changeable = FLAGS.filter(({ name }) => !FIXED.includes(name));
+  const flags = changeable
+    .filter((flag) => formatFlag(flag, given[flag.option]).length === 0)
+    .map((flag) => formatFlag(flag, options[flag.option]).join(' '))
+    .filter((words) => words !== '');
+  const names = Object.keys(variables).filter((name) => readVariable(name) === undefined);
+  const dropped = [...flags, ...names].join(', ');
+  if (dropped === '') return undefined;
+  return (
+    line`Warning: unlike the last start, this one was not given ${dropped}. ` +
+    'To keep these settings, stop Keyspan after the recovery, and start it with them again.'
+  );
 }
 
 /**

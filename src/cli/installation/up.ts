@@ -47,6 +47,7 @@ import {
   printJson,
 } from '../../terminal/output.js';
 import {
+  describeDroppedSettings,
   describeIgnoredFlags,
   describeIgnoredSettings,
   describeIgnoredVariables,
@@ -135,6 +136,8 @@ export async function up(flags: UpOptions): Promise<number> {
     await checkRequirements(home);
     if (options.ephemeral) ownLock?.removeFolderIfEmpty();
     if (tries === 1) warnOfService(home);
+    // a failed `restart` advises `up --recover`, so its user expects the same settings
+    if (options.recover) warnOnce(describeDroppedSettings(home, options));
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
     const code = await start(home, options, {
       timeoutMs,
