@@ -177,13 +177,8 @@ export class Channel {
       this.#writer.push(frame);
       this.#pending.add({ operation, resolve, reject, deadline });
       load.enter();
-      if (load.isConcurrent()) {
-        this.#busyWait.cancel();
-      } else {
-        // no batch is likely to form, and the HSM can work while the caller does something else
-        this.#writer.flush();
-        this.#busyWait.expect();
-      }
+      if (load.isConcurrent()) this.#busyWait.cancel();
+      else this.#busyWait.expect();
       this.#sweep ??= setInterval(() => this.#expire(), SWEEP_MS);
     });
   }

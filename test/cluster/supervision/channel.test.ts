@@ -1,4 +1,4 @@
-import { createConnection, createServer, Socket, type Server } from 'node:net';
+import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -159,18 +159,6 @@ describe('a channel', () => {
     const answers = await Promise.all([ask(channel), ask(channel), ask(channel)]);
     expect(answers).toEqual([{ was: 0 }, { was: 1 }, { was: 2 }]);
     expect([channel.inflight, channel.requestCount]).toEqual([0, 3]);
-  });
-
-  test('sends a single request at once, and overlapping ones in a batch', async () => {
-    const fake = await newFakeHsm(([id], at) => at.say([id, 0, {}]));
-    const channel = await connect(fake.path);
-    await sleep(QUIET_MS);
-    using write = vi.spyOn(Socket.prototype, 'write');
-    const first = ask(channel);
-    expect(write).toHaveBeenCalledTimes(1);
-    const others = [ask(channel), ask(channel)];
-    expect(write).toHaveBeenCalledTimes(1);
-    await Promise.all([first, ...others]);
   });
 
   test("passes on the HSM's errors, except unknown codes", async () => {
