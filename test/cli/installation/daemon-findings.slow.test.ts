@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -65,7 +65,8 @@ test('another version is named, and is ended only if its home is gone', MANY_STE
   const { home } = startCopy('0.1.1');
   await expectWarning(home, 'the daemon has version 0.1.1', 0);
   expect((await keyspan(['status'], { home })).stdout.toString()).toContain('0.1.1 is READY');
-  rmSync(home, { recursive: true });
+  // the daemon may write a file just as its folder is being removed
+  await vi.waitFor(() => rmSync(home, { recursive: true }));
   const { stdout, stderr } = await keyspan(UP, { home });
   expect(stderr).toContain('Stopped the old daemon');
   expect(stdout.toString()).not.toContain('0.1.1');
