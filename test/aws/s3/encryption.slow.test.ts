@@ -1,6 +1,7 @@
 // @module-tag archive
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
@@ -265,7 +266,8 @@ describe('SSE-C', () => {
       join(root, one),
     );
     for (const path of paths.filter((one) => statSync(one, { throwIfNoEntry: false })?.isFile())) {
-      const content = readFileSync(path);
+      // a backup that is being written gets its final name meanwhile
+      const content = await readFile(path).catch(() => readFile(path.replace(/\.new$/, '')));
       expect(
         secrets.filter((secret) => content.includes(secret)),
         path,
