@@ -64,8 +64,7 @@ export async function writeClient(
   createFolder(layout.path('run'), 0o1777);
   const files = writeConfigs(layout, earlier);
   for (const [name, file] of Object.entries(programs)) files[name] = digestFile(file);
-  const version = link.clientDir === undefined && link.ca === undefined ? 1 : 2;
-  const record: InstallRecord = { version, ...link, files };
+  const record: InstallRecord = { version: 2, ...link, files };
   const content = `${JSON.stringify(record, null, 4)}\n`;
   using staged = new StagedFiles();
   const written = { [RECORD_FILE]: { content, mode: 0o644 }, ...programs };

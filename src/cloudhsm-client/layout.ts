@@ -66,7 +66,7 @@ const string = text({ max: 4_096 });
  * instead of the environment, because `sudo` and services have none.
  */
 const installRecord = object({
-  /** 2 if it has `clientDir` or `ca` */
+  /** version 2 added `clientDir` and `ca` */
   version: oneOf(1, 2),
   /** absent if the installation is on another machine */
   home: optional(string),

@@ -25,16 +25,18 @@ import { waitForAllCaches } from '../../store/watch-cache.js';
 
 const { issuedCertificates: ISSUED, revokedCertificates: REVOKED } = KEYSPACE;
 
+const VERSION = 2;
+
 /** Its times are real time, in milliseconds since 1970. */
 const schema = object({
-  v: oneOf(1, 2),
+  v: oneOf(1, VERSION),
   /** in upper-case hex, as OpenSSL prints it */
   serial: text({ max: 64 }),
   principal: text({ max: 2_048 }),
   notBeforeMs: int({ min: 0 }),
   notAfterMs: int({ min: 0 }),
   revokedMs: nullable(int({ min: 0 })),
-  /** only in version 2, which no other record needs */
+  /** new in version 2 */
   kmsOnly: optional(flag),
 });
 export type CertificateRecord = Omit<Infer<typeof schema>, 'v'>;
@@ -47,7 +49,7 @@ export function decodeCertificate({ value }: Entry): CertificateRecord {
 const put = (prefix: string, record: CertificateRecord): Write => ({
   op: 'put',
   key: prefix + record.serial,
-  value: encodeValue(record.kmsOnly ? 2 : 1, omitUndefined(record)),
+  value: encodeValue(VERSION, omitUndefined(record)),
 });
 const deleteIssued = ({ serial }: CertificateRecord): Write => ({
   op: 'delete',

@@ -25,8 +25,8 @@ import { principalIdsSchema } from '../policies/principal-ids.js';
  * parsed versions in the cache.
  */
 const VERSION = 1;
-/** The record version for roles whose trust policy is bound to unique ids. */
-const BOUND_VERSION = 2;
+/** Version 2 of a role added `principalIds`. */
+const ROLE_VERSION = 2;
 
 const account = id<string>((value): value is string => isAccount(value));
 const word = text({ max: 1_024 });
@@ -70,7 +70,7 @@ const userSchema = object({
 const groupSchema = object({ ...named, ...policyLists });
 const roleSchema = object({
   ...withPolicies,
-  v: oneOf(VERSION, BOUND_VERSION),
+  v: oneOf(1, ROLE_VERSION),
   /** its trust policy */
   trust: content,
   principalIds: principalIdsSchema,
@@ -193,7 +193,7 @@ export const unchanged = ({ key, modRevision }: StoredIamRecord): Compare => ({ 
 /** Requires that no record with this name exists. */
 export const absent = ({ key }: Put): Compare => ({ key, modRevision: null });
 
-type AnyRecord = Pick<RoleRecord, 'account' | 'name' | 'principalIds'>;
+type AnyRecord = Pick<RoleRecord, 'account' | 'name'>;
 
 /**
  * Creates the write function for one kind of record. Only `fields` are stored, because parsed
@@ -203,11 +203,12 @@ const putter =
   <T extends AnyRecord>(
     toStoreKey: (account: string, name: string) => string,
     fields: readonly (keyof T & string)[],
+    version = VERSION,
   ) =>
   (record: T): Put => ({
     op: 'put',
     key: toStoreKey(record.account, record.name),
-    value: encodeValue(record.principalIds ? BOUND_VERSION : VERSION, pickFields(record, fields)),
+    value: encodeValue(version, pickFields(record, fields)),
   });
 
 const NAMED = ['id', 'account', 'name', 'path', 'createdAt'] as const;
@@ -220,14 +221,11 @@ export const putUser = putter<UserRecord>(KEYSPACE.iamUser, [
   'groups',
 ]);
 export const putGroup = putter<GroupRecord>(KEYSPACE.iamGroup, [...NAMED, 'policies', 'attached']);
-export const putRole = putter<RoleRecord>(KEYSPACE.iamRole, [
-  ...WITH_POLICIES,
-  'trust',
-  'principalIds',
-  'description',
-  'maxSessionSeconds',
-  'linkedService',
-]);
+export const putRole = putter<RoleRecord>(
+  KEYSPACE.iamRole,
+  [...WITH_POLICIES, 'trust', 'principalIds', 'description', 'maxSessionSeconds', 'linkedService'],
+  ROLE_VERSION,
+);
 export const putDeletions = putter<DeletionsRecord>(KEYSPACE.iamRoleDeletions, [
   'account',
   'name',

@@ -38,9 +38,7 @@ import { identifyStoreFiles } from '../../home/stale-wal.js';
 import { getDatabaseMark } from './home-watch.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
-const VERSION = 1;
-/** The record version for installations outside the partition `aws`. */
-const PARTITION_VERSION = 2;
+const VERSION = 2;
 const addresses = object({ mode: oneOf('addresses'), prefix: text({ max: 64 }) });
 const ports = object({
   mode: oneOf('ports'),
@@ -48,7 +46,8 @@ const ports = object({
   firstPort: int({ min: 0, max: 65_535 }),
 });
 const schema = object({
-  v: oneOf(VERSION, PARTITION_VERSION),
+  v: oneOf(1, VERSION),
+  /** new in version 2 */
   partition: orElse(oneOf(...AWS_PARTITIONS), 'aws'),
   block: (value: unknown): Block => accept(addresses, value) ?? ports(value),
 });
@@ -223,11 +222,7 @@ async function saveAddressBlock(
   block: Block,
   modRevision: number | null,
 ): Promise<Block> {
-  const partition = getAwsPartition();
-  const value =
-    partition === 'aws'
-      ? encodeValue(VERSION, { block })
-      : encodeValue(PARTITION_VERSION, { block, partition });
+  const value = encodeValue(VERSION, { block, partition: getAwsPartition() });
   await store.commit({
     compares: [{ key: KEYSPACE.installation, modRevision }],
     writes: [{ op: 'put', key: KEYSPACE.installation, value }],

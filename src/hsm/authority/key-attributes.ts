@@ -22,7 +22,7 @@ import { isSecretKey } from './key-authority.js';
 import {
   digestRecord,
   encodeKeyRecord,
-  getRecordVersion,
+  KEY_RECORD_VERSION,
   type KeyObject,
   type KeyRecord,
   type UserRecord,
@@ -224,7 +224,8 @@ export function changedRecord(
       decrypt: change.usage?.decrypt ?? record.usage.decrypt,
     },
     ...(stamp > 0 && { stamp }),
-    ...(after.object && { object: after.object, version: getRecordVersion(after.object) }),
+    ...(after.object && { object: after.object }),
+    version: KEY_RECORD_VERSION,
   };
   if (encodeKeyRecord(changed).length <= LIMITS.hsm_record_max_bytes) return { record: changed };
   const message =

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import { equalConstantTime } from '../../core/bytes.js';
-import { isSeedless } from '../../core/cryptography/post-quantum.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isClusterId, type ClusterId, type HsmKeyId, type MaskingKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
@@ -25,44 +24,23 @@ import {
 import { HSM_ROLES } from '../../protocol/hsm/frames.js';
 import { RECORD_VERSION } from '../../protocol/hsm/handshake.js';
 import { keyObject, type KeyObject } from '../../protocol/hsm/key-frames.js';
-import { isKeyClass } from '../../protocol/hsm/objects.js';
 import { maskingKeyId, keyId, stamp, label } from '../../protocol/hsm/key-schemas.js';
 import { passwordId, publicKey } from '../../protocol/hsm/user-schemas.js';
 
 /**
- * The records on an HSM's token. Each begins with a version: 1 for basic records, 2 for keys with
- * an object and users with a public key, 3 for objects that only PKCS #11 supports completely and
- * users with a password cost, 4 for ML-DSA, ML-KEM and triple DES keys and users with a password
- * id, 5 for files of partitions, 6 for ML-DSA and ML-KEM keys without a seed.
+ * The records on an HSM's token each begin with a version. Later versions have only added fields
+ * and values. A record keeps its version until it changes, because its digest covers the version.
  */
+export const KEY_RECORD_VERSION = 6;
+export const USER_RECORD_VERSION = 4;
 const version = oneOf(RECORD_VERSION);
-/** The record version for keys with attributes. */
-const OBJECT_RECORD_VERSION = 2;
-/**
- * The record version for certificates, data objects, and objects with attributes that CloudHSM
- * lacks.
- */
-const PKCS11_RECORD_VERSION = 3;
-/** The record version for triple DES keys and keys with a parameter set. */
-const LATE_TYPE_RECORD_VERSION = 4;
-/** The record version for the files of partitions. */
-export const PARTITION_RECORD_VERSION = 5;
-/** The record version for keys whose secret an older HSM would mistake for a seed. */
-const SEEDLESS_RECORD_VERSION = 6;
 const revision = int({ min: 1 });
 const clusterId = id<ClusterId>(isClusterId);
 const name = text({ max: 64 });
 const blob = bytes({ max: LIMITS.frame_size_max_bytes });
 
 const keyRecord = object({
-  version: oneOf(
-    RECORD_VERSION,
-    OBJECT_RECORD_VERSION,
-    PKCS11_RECORD_VERSION,
-    LATE_TYPE_RECORD_VERSION,
-    PARTITION_RECORD_VERSION,
-    SEEDLESS_RECORD_VERSION,
-  ),
+  version: int({ min: 1, max: KEY_RECORD_VERSION }),
   id: keyId,
   /** 1 at creation, incremented by each change of the record */
   revision,
@@ -82,33 +60,8 @@ const keyRecord = object({
 export type KeyRecord = Infer<typeof keyRecord>;
 export type { KeyObject } from '../../protocol/hsm/key-frames.js';
 
-/** Returns the lowest record version that supports all fields of this object. */
-export const getRecordVersion = (of: KeyObject | undefined): KeyRecord['version'] => {
-  if (!of) return RECORD_VERSION;
-  if (isSeedless(of)) return SEEDLESS_RECORD_VERSION;
-  if (of.parameterSet || of.type === 'des3') return LATE_TYPE_RECORD_VERSION;
-  return of.extra || !isKeyClass(of.class) ? PKCS11_RECORD_VERSION : OBJECT_RECORD_VERSION;
-};
-
-/**
- * The record version for users with a public key. Older HSMs reject it, instead of silently
- * dropping the key.
- */
-const USER_WITH_KEY_VERSION = 2;
-/**
- * The record version for users with a custom hash cost. An older HSM would reject their correct
- * password.
- */
-const USER_WITH_COST_VERSION = 3;
-const USER_WITH_PASSWORD_ID_VERSION = 4;
-
 const userFields = object({
-  version: oneOf(
-    RECORD_VERSION,
-    USER_WITH_KEY_VERSION,
-    USER_WITH_COST_VERSION,
-    USER_WITH_PASSWORD_ID_VERSION,
-  ),
+  version: int({ min: 1, max: USER_RECORD_VERSION }),
   /** lower case: names are not case-sensitive */
   username: name,
   role: oneOf(...HSM_ROLES),
@@ -133,23 +86,15 @@ const userFields = object({
 });
 export type UserRecord = Infer<typeof userFields>;
 
-/** Adds the lowest record version that supports all of the user's fields. */
-export function withVersion(user: Omit<UserRecord, 'version'>): UserRecord {
-  if (user.passwordId !== undefined) return { ...user, version: USER_WITH_PASSWORD_ID_VERSION };
-  if (user.cost !== undefined) return { ...user, version: USER_WITH_COST_VERSION };
-  return { ...user, version: user.publicKey ? USER_WITH_KEY_VERSION : RECORD_VERSION };
-}
-
 /**
  * A public key must be used for MFA, quorum approval or both, and each of these requires a public
  * key.
  */
 const userRecord: Schema<UserRecord> = (value) => {
   const user = userFields(value);
-  const { version: format, publicKey, mfa = false, quorum = false } = user;
-  const isConsistent = (publicKey !== undefined) === (mfa || quorum);
-  if (isConsistent && format === withVersion(user).version) return user;
-  throw new SchemaError('has fields that do not match its version');
+  const { publicKey, mfa = false, quorum = false } = user;
+  if ((publicKey !== undefined) === (mfa || quorum)) return user;
+  throw new SchemaError('has a public key without a use, or a use without a key');
 };
 
 /** Returns the user with this public key registered for the given purposes, or with no key. */
@@ -158,9 +103,10 @@ export function withKey(
   { publicKey, mfa, quorum }: { publicKey?: Uint8Array | undefined; mfa: boolean; quorum: boolean },
 ): UserRecord {
   const { publicKey: _key, mfa: _mfa, quorum: _quorum, ...rest } = user;
-  if (!publicKey || (!mfa && !quorum)) return withVersion(rest);
+  const keyless = { ...rest, version: USER_RECORD_VERSION };
+  if (!publicKey || (!mfa && !quorum)) return keyless;
   const uses = { ...(mfa && { mfa: true as const }), ...(quorum && { quorum: true as const }) };
-  return withVersion({ ...rest, publicKey, ...uses });
+  return { ...keyless, publicKey, ...uses };
 }
 
 export const encodeKeyRecord = (record: KeyRecord): Buffer => encodeCbor(record);
@@ -200,10 +146,7 @@ function decode<T>(schema: Schema<T>, data: Uint8Array, what: string): T {
 /** @throws KeyspanError HsmBadRecord */
 export function decodeKeyRecord(data: Uint8Array): KeyRecord {
   const record = decode(keyRecord, data, 'key record');
-  const isConsistent = (record.kind === 'object') === (record.object !== undefined);
-  const isFile = record.kind === 'partition-file';
-  const expected = isFile ? PARTITION_RECORD_VERSION : getRecordVersion(record.object);
-  if (isConsistent && record.version === expected) return record;
+  if ((record.kind === 'object') === (record.object !== undefined)) return record;
   throw new KeyspanError('HsmBadRecord', 'the key record has no valid object');
 }
 

@@ -5,7 +5,7 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { HsmFields, HsmResults } from '../../protocol/hsm/frames.js';
 import type { Session } from '../authority/authority.js';
-import { PARTITION_RECORD_VERSION, type KeyRecord } from '../authority/records.js';
+import { KEY_RECORD_VERSION, type KeyRecord } from '../authority/records.js';
 import type { Hsm } from '../state/hsm.js';
 import { mask, openSecret, sealSecret } from '../state/masking.js';
 import { proveSecret } from '../state/proofs.js';
@@ -33,7 +33,7 @@ export function sealFile(
   }
   const proof = proveSecret(content, keyId);
   const record: KeyRecord = {
-    version: PARTITION_RECORD_VERSION,
+    version: KEY_RECORD_VERSION,
     id: keyId,
     revision: 1,
     kind: 'partition-file',

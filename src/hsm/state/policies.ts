@@ -8,15 +8,13 @@ import type { AdminService } from '../../protocol/hsm/session.js';
 import type { HsmQuorumValues, Policies } from '../../protocol/hsm/quorum-frames.js';
 import type { Hsm } from './hsm.js';
 
-const VERSION = 1;
-/** The version with mutual TLS. Older HSMs reject it, instead of silently not enforcing it. */
-const MTLS_VERSION = 2;
+const VERSION = 2;
 const RECORD = 'quorum';
 const DEFAULTS: Policies = { quorum: { user: 1, quorum: 1, cluster: 1 }, mtls: NO_MTLS };
 
 const value = int({ min: 1, max: LIMITS.quorum_approvals_max });
-const withoutMtls = tuple(oneOf(VERSION), value, value, value);
-const withMtls = tuple(oneOf(MTLS_VERSION), value, value, value, mtlsPolicy);
+const withoutMtls = tuple(oneOf(1), value, value, value);
+const withMtls = tuple(oneOf(VERSION), value, value, value, mtlsPolicy);
 
 /** @throws KeyspanError HsmBadRecord */
 export function decodePolicies(body: Uint8Array): Policies {
@@ -45,13 +43,12 @@ export function restorePolicies(
 ): boolean {
   if (!body || metadata.get(RECORD)) return false;
   if (!dryRun) metadata.put(RECORD, body);
-  return !asBuffer(body).equals(encodePolicies(DEFAULTS));
+  return !asBuffer(encodePolicies(decodePolicies(body))).equals(encodePolicies(DEFAULTS));
 }
 
 /** The encoding on the token, for joining HSMs and in backups. */
 export function encodePolicies({ quorum: { user, quorum, cluster }, mtls }: Policies): Uint8Array {
-  const values = [user, quorum, cluster];
-  return encodeCbor(mtls.revision === 0 ? [VERSION, ...values] : [MTLS_VERSION, ...values, mtls]);
+  return encodeCbor([VERSION, user, quorum, cluster, mtls]);
 }
 
 export function changePolicies(hsm: Hsm, change: Partial<Policies>): void {

@@ -5,9 +5,10 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { EntryChange } from '../../store/state-image.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 
+const VERSION = 2;
 const max = LIMITS.simulated_offset_max_ms;
 const schema = object({
-  v: oneOf(1, 2),
+  v: oneOf(1, VERSION),
   offsetMs: int({ min: -max, max }),
   /** new in version 2: the sum of all moves back */
   rewoundMs: orElse(int({ min: 0 }), 0),
@@ -28,7 +29,7 @@ export const decodeClock = (entry: { readonly value: Uint8Array } | undefined): 
 /** The record after a move to this offset. */
 export function encodeMovedClock(before: ClockRecord, offsetMs: number): Uint8Array {
   const rewoundMs = before.rewoundMs + Math.max(0, before.offsetMs - offsetMs);
-  return rewoundMs === 0 ? encodeValue(1, { offsetMs }) : encodeValue(2, { offsetMs, rewoundMs });
+  return encodeValue(VERSION, { offsetMs, rewoundMs });
 }
 
 /** Makes a restore give the clock its earlier offset, but go on counting its moves back. */

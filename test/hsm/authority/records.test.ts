@@ -15,11 +15,10 @@ import {
   packDataObject,
   splitMasked,
   unpackDataObject,
-  getRecordVersion,
+  KEY_RECORD_VERSION,
+  USER_RECORD_VERSION,
   withKey,
-  withVersion,
   type KeyObject,
-  type KeyRecord,
   type UserRecord,
 } from '../../../src/hsm/authority/records.js';
 import { encodeCbor } from '../../../src/protocol/hsm/frame-codec.js';
@@ -51,7 +50,9 @@ describe('records', () => {
   test('of another version or format are refused', () => {
     const record = newKeyRecord();
     const wrong = [
-      { ...record, version: 2 },
+      { ...record, version: 0 },
+      { ...record, version: KEY_RECORD_VERSION + 1 },
+      { ...record, kind: 'object' },
       { ...record, revision: 0 },
       { ...record, kind: 'aes-128' },
       { ...record, proof: Buffer.alloc(15) },
@@ -69,67 +70,11 @@ describe('records', () => {
     expect(() => decodeUsers(encodeCbor([1]))).toThrow(refused);
   });
 
-  test('have the lowest version that supports their fields', () => {
-    const object: KeyObject = {
-      class: 'secret-key',
-      type: 'aes',
-      reference: '0x0000000000000001',
-      flags: 3,
-      id: Buffer.of(1),
-      length: 32,
-      manage: 0,
-      use: 0,
-    };
-    const of = (more: object, version: number): KeyRecord => {
-      const whole = { ...object, ...more };
-      return newKeyRecord({
-        version: version as KeyRecord['version'],
-        kind: 'object',
-        object: whole,
-      });
-    };
-    const extra = { '16': Buffer.of(1), '3': Buffer.alloc(0) };
-    const cases: [object, number][] = [
-      [{}, 2],
-      [{ class: 'public-key', type: 'rsa' }, 2],
-      [{ extra }, 3],
-      [{ class: 'certificate', type: 'none', length: 0 }, 3],
-      [{ class: 'data', type: 'none', length: 32_768 }, 3],
-      [{ type: 'des3', length: 24 }, 4],
-    ];
-    for (const [more, version] of cases) {
-      const record = of(more, version);
-      expect(getRecordVersion(record.object)).toBe(version);
-      expect(decodeKeyRecord(encodeKeyRecord(record))).toEqual(record);
-      for (const other of [1, 2, 3].filter((one) => one !== version)) {
-        const wrong = encodeCbor({ ...record, version: other });
-        expect(() => decodeKeyRecord(wrong)).toThrow(refused);
-      }
-    }
-    expect(getRecordVersion(undefined)).toBe(1);
-  });
-
-  test('of ML-DSA and ML-KEM keys have a version of their own', () => {
-    const set = { type: 'ml-dsa', parameterSet: 'ML_DSA_87' } as const;
-    const bytes = { id: Buffer.of(1), public: Buffer.alloc(2_614, 1) };
-    const record = objectRecord('private-key', {}, { ...set, ...bytes });
-    expect(getRecordVersion(record.object)).toBe(4);
-    const written = { ...record, version: 4 } as const;
-    expect(decodeKeyRecord(encodeKeyRecord(written))).toEqual(written);
-    for (const version of [2, 3] as const) {
-      expect(() => decodeKeyRecord(encodeKeyRecord({ ...record, version }))).toThrow(refused);
-    }
-  });
-
-  test('of keys without a seed have a later one', () => {
-    const set = { type: 'ml-kem', parameterSet: 'ML_KEM_512', id: Buffer.of(1) } as const;
-    const read = (length: number, version: 4 | 6) => () =>
-      decodeKeyRecord(
-        encodeKeyRecord({ ...objectRecord('private-key', {}, { ...set, length }), version }),
-      );
-    expect(read(64, 4)).not.toThrow();
-    expect(read(1_632, 6)).not.toThrow();
-    expect(read(1_632, 4)).toThrow(refused);
+  test.each([1, 2, 3, 4, 5, 6])('of keys keep version %i, which their digest covers', (version) => {
+    const record = { ...objectRecord('secret-key', {}, { id: Buffer.of(1) }), version };
+    const read = decodeKeyRecord(encodeKeyRecord(record));
+    expect(read).toEqual(record);
+    expect(digestRecord(read)).not.toEqual(digestRecord({ ...record, version: version + 1 }));
   });
 
   test('have digests that do not depend on the order of fields', () => {
@@ -144,34 +89,33 @@ describe('records', () => {
     expect(at({ '1': a })).not.toBe(at({ '2': a }));
   });
 
-  test("of users with a public key have version 2 and record the key's purposes", () => {
+  test("of users with a public key get the newest version, and record the key's purposes", () => {
     const publicKey = Buffer.alloc(294, 3);
+    const newest = { ...user, version: USER_RECORD_VERSION };
     const both = withKey(user, { publicKey, mfa: true, quorum: true });
-    expect(both).toEqual({ ...user, version: 2, publicKey, mfa: true, quorum: true });
+    expect(both).toEqual({ ...newest, publicKey, mfa: true, quorum: true });
     const one = withKey(both, { publicKey, mfa: false, quorum: true });
-    expect(one).toEqual({ ...user, version: 2, publicKey, quorum: true });
+    expect(one).toEqual({ ...newest, publicKey, quorum: true });
     for (const record of [both, one]) {
       expect(decodeUserRecord(encodeUserRecord(record))).toEqual(record);
     }
-    expect(withKey(one, { publicKey, mfa: false, quorum: false })).toEqual(user);
+    expect(withKey(one, { publicKey, mfa: false, quorum: false })).toEqual(newest);
     const wrong = [
-      { ...user, version: 2 },
-      { ...user, version: 2, publicKey },
-      { ...user, version: 2, mfa: true },
-      { ...user, publicKey, mfa: true },
+      { ...user, publicKey },
+      { ...user, mfa: true },
       { ...both, mfa: false },
-      { ...both, version: 3 },
+      { ...both, version: USER_RECORD_VERSION + 1 },
     ];
     for (const value of wrong) expect(() => decodeUserRecord(encodeCbor(value))).toThrow(refused);
   });
 
-  test('of users with a password cost have version 3, with or without a key', () => {
-    const cheap = withVersion({ ...user, cost: 4 });
+  test('of users with a password cost keep it, with or without a key', () => {
+    const cheap = { ...user, version: USER_RECORD_VERSION, cost: 4 };
     const keyed = withKey(cheap, { publicKey: Buffer.alloc(294, 3), mfa: true, quorum: false });
     expect(withKey(keyed, { mfa: false, quorum: false })).toEqual(cheap);
     for (const record of [cheap, keyed]) {
-      expect(decodeUserRecord(encodeUserRecord(record))).toEqual({ ...record, version: 3 });
-      for (const wrong of [{ version: 1 }, { version: 2 }, { cost: 0 }, { cost: 15 }]) {
+      expect(decodeUserRecord(encodeUserRecord(record))).toEqual(record);
+      for (const wrong of [{ cost: 0 }, { cost: 15 }]) {
         expect(() => decodeUserRecord(encodeCbor({ ...record, ...wrong }))).toThrow(refused);
       }
     }

@@ -155,7 +155,7 @@ describe('registering a key', () => {
     );
     await change(proof, other.der);
     await expect(change(proof, other.der)).rejects.toEqual(refused('HsmFactorRefused'));
-    expect(fixture.device.user('ron')).toMatchObject({ version: 2, mfa: true });
+    expect(fixture.device.user('ron')).toMatchObject({ mfa: true });
   });
 
   test('accepts only RSA keys of 2048 bits', () => {
@@ -210,7 +210,7 @@ describe('registering a key', () => {
     expect(await listed('tom')).toMatchObject({ quorum: true });
     await enable(session, 'tom', {}, other);
     await fixture.ask('user-change-mfa', { ...named('tom'), changeQuorum: true }, { session });
-    expect(fixture.device.user('tom')).toMatchObject({ version: 1 });
+    expect(fixture.device.user('tom')).not.toHaveProperty('publicKey');
     expect(await listed('tom')).not.toHaveProperty('keyHash');
   });
 

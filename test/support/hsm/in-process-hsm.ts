@@ -12,8 +12,7 @@ import type { Manifest } from '../../../src/hsm/state/manifest.js';
 import { Hsm } from '../../../src/hsm/state/hsm.js';
 import { perform } from '../../../src/hsm/operations.js';
 import type { HsmOperation, HsmResults } from '../../../src/protocol/hsm/frames.js';
-import { RECORD_VERSION } from '../../../src/protocol/hsm/handshake.js';
-import type { KeyRecord } from '../../../src/hsm/authority/records.js';
+import { KEY_RECORD_VERSION, type KeyRecord } from '../../../src/hsm/authority/records.js';
 import { generateWrappedRsa } from '../../../src/hsm/token/keys/key-generation.js';
 import type { Handle } from '../../../src/hsm/token/token.js';
 import { TokenFixture } from './token-fixture.js';
@@ -135,7 +134,7 @@ export class InProcessHsm implements Disposable {
 
 export function newKeyRecord(changes: Partial<KeyRecord> = {}): KeyRecord {
   return {
-    version: RECORD_VERSION,
+    version: KEY_RECORD_VERSION,
     id: newHsmKeyId(),
     revision: 1,
     kind: 'aes-256',

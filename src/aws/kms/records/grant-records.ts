@@ -23,11 +23,7 @@ import { decodeValue, encodeValue, pickFields } from '../../../store/value.js';
 import { principalIdsSchema, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 
 /** The stored records of grants, and their parsed versions in the cache. */
-const GRANT_VERSION = 1;
-/** The record version for grants that are bound to the unique ids of principals. */
-const BOUND_VERSION = 2;
-/** The record version for grants with `rewoundMs`. */
-const REWOUND_VERSION = 3;
+const GRANT_VERSION = 3;
 const NAME_VERSION = 1;
 
 const principal = text({ max: 256 });
@@ -45,7 +41,7 @@ const constraints = object({
 const time = number;
 
 const grantFields = {
-  v: oneOf(GRANT_VERSION, BOUND_VERSION, REWOUND_VERSION),
+  v: oneOf(1, 2, GRANT_VERSION),
   id: id<GrantId>(isGrantId),
   key: id<KmsKeyId>(isStoredKeyId),
   name: optional(text({ max: 256 })),
@@ -92,10 +88,8 @@ export interface StoredGrant extends GrantRecord {
 /** Omits fields that are not part of the stored record. */
 export function encodeGrant(grant: GrantRecord): Uint8Array {
   const record = pickFields(grant, GRANT_FIELDS);
-  const earlier = grant.principalIds ? BOUND_VERSION : GRANT_VERSION;
-  const version = grant.rewoundMs === undefined ? earlier : REWOUND_VERSION;
-  grantRecord({ v: version, ...record });
-  return encodeValue(version, record);
+  grantRecord({ v: GRANT_VERSION, ...record });
+  return encodeValue(GRANT_VERSION, record);
 }
 
 /** @throws StoreCorrupt */

@@ -21,15 +21,12 @@ import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue, omitUndefined } from '../../../store/value.js';
 
-/**
- * The record of a custom key store. Version 2 has added `ca` and `credentialAt`, and is written
- * only with one of them. The same goes for version 3 and `family`.
- */
-const VERSIONS = [1, 2, 3] as const;
+/** The record of a custom key store. Version 2 added `ca` and `credentialAt`, and 3 `family`. */
+const VERSION = 3;
 
 const given = text({ max: 256 });
 const record = object({
-  v: oneOf(...VERSIONS),
+  v: oneOf(1, 2, VERSION),
   id: id<KeyStoreId>(isKeyStoreId),
   account: id<string>((value): value is string => isAccount(value)),
   region: id<string>((value): value is string => isRegion(value)),
@@ -82,12 +79,7 @@ export function encodeKeyStore(store: KeyStoreRecord): Uint8Array {
   const of = { [type === 'AWS_CLOUDHSM' ? 'cloudHsm' : 'proxy']: omitUndefined(place) };
   const { credentialAt, family } = store;
   const stored = omitUndefined({ ...fields, credentialAt, family, ...of, secrets });
-  return encodeValue(chooseVersion(store), stored);
-}
-
-function chooseVersion({ family, credentialAt, place }: KeyStoreRecord): number {
-  if (family !== undefined) return 3;
-  return credentialAt !== undefined || ('ca' in place && place.ca !== undefined) ? 2 : 1;
+  return encodeValue(VERSION, stored);
 }
 
 /** Whether two descriptions refer to the same location, ignoring undefined fields. */

@@ -4,7 +4,6 @@ import type { Clock } from '../../../core/clock.js';
 import {
   isHsmKeyId,
   isKeyStoreId,
-  isKmsKeyId,
   isStoredKeyId,
   isMaterialId,
 } from '../../../core/ids.js';
@@ -37,22 +36,8 @@ import { decodeKeyStore, type StoredKeyStore } from './key-store-records.js';
  * KMS's stored records, with one schema for each kind, and their parsed versions in the cache. A
  * record is parsed once per change, which also precomputes values that requests need.
  */
-const KEY_VERSION = 1;
-/** The record version for keys with imported material and for multi-Region keys. */
-const LARGER_KEY_VERSION = 2;
-/** The record version for keys in custom key stores. */
-const KEY_STORE_VERSION = 3;
-/** The record version for seeded keys whose id or ARN is not in AWS's form. */
-const FREE_NAME_VERSION = 4;
-/** The record version for keys whose policy is bound to the unique ids of principals. */
-const BOUND_VERSION = 5;
-/** The record version for keys with an on-demand rotation in progress. */
-const ROTATING_VERSION = 6;
-const MATERIAL_VERSION = 1;
-/** The record version for materials of key pairs, which have a public key. */
-const PAIR_VERSION = 2;
-/** The record version for imported materials. */
-const IMPORTED_VERSION = 3;
+const KEY_VERSION = 6;
+const MATERIAL_VERSION = 3;
 const ALIAS_VERSION = 1;
 
 const account = id<string>((value): value is string => isAccount(value));
@@ -85,14 +70,8 @@ const importedMaterials = object({
 });
 
 const keyFields = {
-  v: oneOf(
-    KEY_VERSION,
-    LARGER_KEY_VERSION,
-    KEY_STORE_VERSION,
-    FREE_NAME_VERSION,
-    BOUND_VERSION,
-    ROTATING_VERSION,
-  ),
+  // each version has only added optional fields or values
+  v: int({ min: 1, max: KEY_VERSION }),
   id: keyId,
   account,
   /** for a key from a seed of local-kms: what its ARN has in place of the account */
@@ -169,7 +148,7 @@ export interface Tag {
 export type KeyRecord = Omit<Infer<typeof keyRecord>, 'v'>;
 
 const materialRecord = object({
-  v: oneOf(MATERIAL_VERSION, PAIR_VERSION, IMPORTED_VERSION),
+  v: int({ min: 1, max: MATERIAL_VERSION }),
   id: materialId,
   key: keyId,
   /** the vault that holds the HSM key */
@@ -290,19 +269,9 @@ export type StoredRecord = StoredKey | StoredMaterial | StoredAlias | StoredGran
 
 /** Omits fields that are not part of the stored record. */
 export function encodeKey(key: KeyRecord): Uint8Array {
-  const version = getKeyVersion(key);
   const record = pickFields(key, KEY_FIELDS);
-  keyRecord({ v: version, ...record });
-  return encodeValue(version, record);
-}
-
-function getKeyVersion(key: KeyRecord): number {
-  const { origin, multiRegion, keyStore } = key;
-  if (key.pendingRotation) return ROTATING_VERSION;
-  if (key.principalIds) return BOUND_VERSION;
-  if (key.arnAccount !== undefined || !isKmsKeyId(key.id)) return FREE_NAME_VERSION;
-  if (keyStore !== undefined) return KEY_STORE_VERSION;
-  return origin === 'EXTERNAL' || multiRegion ? LARGER_KEY_VERSION : KEY_VERSION;
+  keyRecord({ v: KEY_VERSION, ...record });
+  return encodeValue(KEY_VERSION, record);
 }
 
 /** Omits fields that are not part of the stored record. */
@@ -310,13 +279,9 @@ export function encodeMaterial(material: MaterialRecord): Uint8Array {
   const { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported } = material;
   const fields = { id, key, vault, hsmKey, publicKey, createdAt, rotation, imported };
   const pairs = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return encodeValue(getMaterialVersion(material), Object.fromEntries(pairs));
+  return encodeValue(MATERIAL_VERSION, Object.fromEntries(pairs));
 }
 
-function getMaterialVersion({ imported, publicKey }: MaterialRecord): number {
-  if (imported) return IMPORTED_VERSION;
-  return publicKey ? PAIR_VERSION : MATERIAL_VERSION;
-}
 export const encodeAlias = (alias: AliasRecord): Uint8Array => encodeValue(ALIAS_VERSION, alias);
 
 /**

@@ -12,9 +12,7 @@ import {
 import { decodeValue, encodeValue } from '../../../store/value.js';
 
 /** The stored record of a tenant. It contains secrets, so it is encrypted as a whole. */
-const VERSION = 1;
-/** The version for tenants with a `cluster`, which older releases must not serve from their own. */
-const CLUSTER_VERSION = 2;
+const VERSION = 2;
 
 const credential = object({
   id: text({ max: 30 }),
@@ -25,7 +23,7 @@ const credential = object({
 });
 
 const record = object({
-  v: oneOf(VERSION, CLUSTER_VERSION),
+  v: oneOf(1, VERSION),
   /** the id of the user's cluster; absent for the default cluster */
   cluster: optional(text({ max: 64 })),
   /** the crypto-user whose keys the tenant uses */
@@ -40,8 +38,7 @@ const record = object({
 export type TenantCredential = Infer<typeof credential>;
 export type TenantRecord = Omit<Infer<typeof record>, 'v'>;
 
-export const encodeTenant = (tenant: TenantRecord): Uint8Array =>
-  encodeValue(tenant.cluster === undefined ? VERSION : CLUSTER_VERSION, tenant);
+export const encodeTenant = (tenant: TenantRecord): Uint8Array => encodeValue(VERSION, tenant);
 
 /** @throws StoreCorrupt */
 export const decodeTenant = (value: Uint8Array): TenantRecord => decodeValue(value, record);

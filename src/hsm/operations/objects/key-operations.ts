@@ -5,7 +5,6 @@ import type { HsmKeyId } from '../../../core/ids.js';
 import { decodeCbor, encodeCbor } from '../../../protocol/hsm/frame-codec.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { takePage } from '../../../protocol/hsm/paging.js';
-import { RECORD_VERSION } from '../../../protocol/hsm/handshake.js';
 import { AES_256 } from '../../token/key-kind.js';
 import { importKey } from '../../token/keys/key-transport.js';
 import { proveKey } from '../../token/cryptography/mac.js';
@@ -21,7 +20,7 @@ import { isSealed, type SealedKey } from '../../state/sealed-keys.js';
 import type { Hsm, UnmaskedKey } from '../../state/hsm.js';
 import { mask, openSecret, sealSecret, unmask } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
-import { decodeKeyRecord, type KeyRecord } from '../../authority/records.js';
+import { decodeKeyRecord, KEY_RECORD_VERSION, type KeyRecord } from '../../authority/records.js';
 
 const NOTHING = new Uint8Array(0);
 
@@ -30,7 +29,7 @@ type NewKeyFields = HsmFields<'generate'>;
 
 function newRecord(session: Session, fields: NewKeyFields, proof: Uint8Array): KeyRecord {
   return {
-    version: RECORD_VERSION,
+    version: KEY_RECORD_VERSION,
     id: fields.keyId,
     revision: 1,
     kind: fields.kind,

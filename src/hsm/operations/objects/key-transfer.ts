@@ -8,7 +8,7 @@ import { enforce } from '../../authority/refusal.js';
 import { heldKey } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import { mask, unmask } from '../../state/masking.js';
-import { digestRecord, type KeyRecord } from '../../authority/records.js';
+import { digestRecord, KEY_RECORD_VERSION, type KeyRecord } from '../../authority/records.js';
 import { requireKeyApproval } from '../quorum/key-approval.js';
 import { copyContent } from './object-content.js';
 
@@ -52,6 +52,7 @@ function exportCopy(
   const { reference, stamp } = as;
   const copy: KeyRecord = {
     ...rest,
+    version: KEY_RECORD_VERSION,
     id: as.keyId,
     revision: 1,
     ...(object && { object: { ...object, reference } }),
@@ -75,7 +76,8 @@ export function checkAcceptable(
   }
   const existing = findSameKey(hsm, record);
   if (!existing) return { isHere: false };
-  const same = digestRecord(withFirstRevision(existing));
+  // a change gives a record the newest version, even if a later change undoes it
+  const same = digestRecord({ ...withFirstRevision(existing), version: record.version });
   if (existing.id === record.id && equalConstantTime(same, digestRecord(record))) {
     return { isHere: true };
   }

@@ -38,7 +38,7 @@ import { mask, sealSecret } from '../../state/masking.js';
 import { proveSecret } from '../../state/proofs.js';
 import {
   encodeKeyRecord,
-  getRecordVersion,
+  KEY_RECORD_VERSION,
   type KeyObject,
   type KeyRecord,
 } from '../../authority/records.js';
@@ -127,7 +127,7 @@ function buildRecord(
     ...mergeExtra(undefined, attributes.extra),
   };
   const record: ObjectRecord = {
-    version: getRecordVersion(object),
+    version: KEY_RECORD_VERSION,
     id: attributes.keyId,
     revision: 1,
     kind: 'object',

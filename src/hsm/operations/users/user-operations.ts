@@ -15,7 +15,7 @@ import {
 import type { Hsm } from '../../state/hsm.js';
 import { requireApproval } from '../quorum/key-approval.js';
 import { noteDeletion } from './user-table.js';
-import { withKey, withVersion, type UserRecord } from '../../authority/records.js';
+import { USER_RECORD_VERSION, withKey, type UserRecord } from '../../authority/records.js';
 import { isFactorValid, hashPublicKey } from '../../authority/user-factors.js';
 import { granted, enforce } from '../../authority/refusal.js';
 
@@ -102,14 +102,15 @@ export async function newUser(
   const random = user.random ? ({ random: true } as const) : {};
   const hashed = await hsm.passwords.hash(user.password, { username, role, ...random });
   const state = { revision: 1, failures: 0, locked: false };
-  return withVersion({
+  return {
     username,
     role,
     ...hashed,
     ...(passwordId && { passwordId }),
     ...random,
     ...state,
-  });
+    version: USER_RECORD_VERSION,
+  };
 }
 
 interface NewPassword {
@@ -137,7 +138,15 @@ export async function setPassword(
   const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
   const revision = now.revision + 1;
   hsm.putUser(
-    change(withVersion({ ...now, ...secret, role, revision, failures: 0, locked: false })),
+    change({
+      ...now,
+      ...secret,
+      role,
+      revision,
+      failures: 0,
+      locked: false,
+      version: USER_RECORD_VERSION,
+    }),
   );
 }
 

@@ -104,7 +104,7 @@ describe.each([
   });
 });
 
-test('only a key with a rotation in progress has the record of version 6', async () => {
+test('the record has the newest version, with and without a rotation in progress', async () => {
   await using at = await openScaled();
   const KeyId = await createKey(at);
   const read = async (): Promise<unknown> => {
@@ -115,7 +115,7 @@ test('only a key with a rotation in progress has the record of version 6', async
   const pendingRotation = { startedAt: 1_800_000_000.123, dueMs: 1_800_000_025_123 };
   expect(await read()).toMatchObject({ v: 6, pendingRotation });
   await pass(at, DURATION_MS);
-  expect(await read()).toMatchObject({ v: 1, onDemandRotations: 1 });
+  expect(await read()).toMatchObject({ v: 6, onDemandRotations: 1 });
 });
 
 test('each of several rotations adds a material, up to the limit', async () => {

@@ -346,7 +346,7 @@ describe('quorum values', () => {
     for (const name of ['admin2', 'alice', 'bob'] as const) {
       sessions[name] = await fixture.login(name, PASSWORD);
     }
-    expect(fixture.device.user('alice')).toMatchObject({ version: 2, quorum: true });
+    expect(fixture.device.user('alice')).toMatchObject({ quorum: true });
     // as when restoring a backup taken before any quorum values were set
     replacePolicies(fixture.device);
     expect(await fixture.ask('quorum-values', {})).toEqual(ones);
