@@ -4,7 +4,7 @@ import { findDetail } from '../core/errors/released-wording.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { readVersion } from '../core/package-file.js';
 import { reportLockWaits } from '../home/home-lock.js';
-import { reportSuspension } from '../installation/operator-client.js';
+import { reportSuspension } from '../installation/operator-transport.js';
 import { Command } from './command.js';
 import { configureHelp } from './help/layout.js';
 import {

@@ -115,11 +115,12 @@ const SINGLE_MACHINE_HANDLERS: Pick<OperatorHandlers, keyof typeof MACHINE_ACTIO
 
 /** The actions that concern this process, not the installation. */
 export const daemonHandlers = (
-  { config, events, ending, leniencies, proxies }: DaemonContext,
+  { config, events, ending, leniencies, proxies, version }: DaemonContext,
   status: OperatorParts['status'],
 ) =>
   ({
     ...proxies.handlers(),
+    Version: async () => ({ version }),
     Status: status,
     StartSettings: async () => config.startedWith,
     AuditHead: async () => {

@@ -33,7 +33,11 @@ export async function resolveHsm(options: ClusterOptions, name: string): Promise
   const { cluster: id } = options;
   if (isHsmId(name) && id === undefined) return name;
   const status = await findStatus(findHome(options.home));
-  if (!status) return name;
+  return status ? matchHsm(status, name, id) : name;
+}
+
+/** Like `resolveHsm`, for a status that the caller has. */
+export function matchHsm(status: InstallationStatus, name: string, id?: string): string {
   const all = listClusters(status);
   const usual = isIdPrefix(name) || !status.cluster ? all : [status.cluster];
   const clusters = id === undefined ? usual : [findCluster(status, id)];

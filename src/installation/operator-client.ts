@@ -1,13 +1,7 @@
-import { accessSync, constants, existsSync } from 'node:fs';
-import { request, type IncomingMessage } from 'node:http';
-import { readServiceError } from '../client/service-error.js';
+import { existsSync } from 'node:fs';
 import { deadlineIn, pause, waitUntil } from '../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
-import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
-import { errorWithRemedy } from '../core/errors/remedy.js';
-import { timedOut } from '../core/errors/timeout.js';
 import { type Home } from '../core/home-paths.js';
-import { findService, suggestStart } from '../home/service.js';
 import {
   listOuterCommands,
   register,
@@ -16,9 +10,7 @@ import {
   type OuterCommand,
 } from '../home/run-state/run-folder.js';
 import { LIMITS } from '../core/limits.js';
-import { formatSender, SENDER_HEADER } from '../core/processes/sender.js';
 import { BoundedMap } from '../core/memo.js';
-import { isSuspended } from '../core/processes/process-identity.js';
 import type { HsmSessionAction } from '../protocol/hsm/session.js';
 import type {
   OPERATOR_ACTIONS,
@@ -30,6 +22,8 @@ import type { Exact, Json } from '../protocol/schema.js';
 import { findOriginalHome } from '../home/find-home.js';
 import { findDaemon } from '../home/home-processes.js';
 import { findHolder } from '../home/lock-file.js';
+import { requireOwnVersion } from './daemon-version.js';
+import { exchange, explain, send } from './operator-transport.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -42,32 +36,11 @@ type BareAction = {
   [A in OperatorAction]: {} extends OperatorRequest<A> ? A : never;
 }[OperatorAction];
 
-/** System error codes that mean no daemon is listening. */
-const NOT_LISTENING_CODES = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTSOCK']);
-const CUT_CODES = new Set(['ECONNRESET', 'EPIPE']);
-const CUT = 'the daemon closed the connection before it responded; it may have stopped or crashed';
-
-/** A test may replace the module's function later, as nock and msw do. */
-const sendRequest = request;
-
-let tellSuspension: ((text: string) => void) | undefined;
-
-/** Lets a command say, once, that it is waiting for a suspended daemon. Libraries stay silent. */
-export function reportSuspension(tell: (text: string) => void): void {
-  tellSuspension = tell;
-}
-
-function checkSuspension(home: Home): void {
-  const pid = tellSuspension && findDaemon(home)?.pid;
-  if (pid === undefined || !isSuspended(pid)) return;
-  tellSuspension?.(`Waiting for the daemon, which is suspended. To resume it: kill -CONT ${pid}`);
-  tellSuspension = undefined;
-}
-
 /**
  * Calls a home's daemon through its unix socket.
  * @throws ServiceError if the daemon rejects the request; KeyspanError (KeyspanNotRunning,
- * KeyspanConnection, KeyspanDeadlineExceeded) if it does not respond
+ * KeyspanConnection, KeyspanDeadlineExceeded) if it does not respond, or KeyspanRefused if it has
+ * another version
  */
 export function callOperator<A extends BareAction>(
   home: Home,
@@ -85,10 +58,29 @@ export async function callOperator(
   params: unknown = {},
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<unknown> {
+  const current = await approach(home);
+  await requireOwnVersion(current, timeoutMs);
+  return await send(current, action, params, timeoutMs);
+}
+
+/** What `status`, `doctor`, `logs`, `down` and `restart` need of a daemon of any release. */
+type LastingAction = 'Status' | 'StartSettings' | 'TokenDefault' | 'Shutdown';
+
+/** Like `callOperator`, but accepts a daemon of another version. */
+export async function callAnyVersion<A extends LastingAction>(
+  home: Home,
+  action: A,
+  timeoutMs: number = LIMITS.operator_timeout_ms,
+): Promise<OperatorResults[A]> {
+  return (await send(await approach(home), action, {}, timeoutMs)) as OperatorResults[A];
+}
+
+/** @returns the home with the sockets' current paths, once a request may be sent to it */
+async function approach(home: Home): Promise<Home> {
   await awaitReplacement(home);
   const current = await awaitSockets(home);
   await recordForOuterCommands(current);
-  return await send(current, action, params, timeoutMs);
+  return current;
 }
 
 const POLL_MS = 50;
@@ -137,31 +129,6 @@ async function recordForOuterCommands(home: Home): Promise<void> {
     if (existsSync(home.operatorSocket)) reportUnreadableFolders();
     return Promise.all(listOuterCommands().map(start));
   });
-}
-
-async function send(
-  home: Home,
-  action: OperatorAction,
-  params: unknown,
-  timeoutMs: number,
-): Promise<unknown> {
-  const signal = AbortSignal.timeout(timeoutMs);
-  const watch =
-    tellSuspension &&
-    setInterval(checkSuspension, LIMITS.operator_suspension_check_ms, home).unref();
-  try {
-    const message = { method: 'POST', body: JSON.stringify(params), signal };
-    const { status, body } = await exchange(home.operatorSocket, `/v1/${action}`, message);
-    const answer = JSON.parse(body) as { error?: { detail?: unknown } };
-    if (status === 200) return answer;
-    const refusal = readServiceError(answer.error);
-    attachDetail(refusal, readDetail(answer.error?.detail));
-    throw refusal;
-  } catch (error) {
-    throw explain(error, { home, action, ...(signal.aborted && { timeoutMs }) });
-  } finally {
-    clearInterval(watch);
-  }
 }
 
 /**
@@ -214,13 +181,16 @@ async function rejectWhenUnresponsive(
 }
 
 /** The daemon's status; undefined when none is running. */
-export async function findStatus(home: Home): Promise<OperatorResults['Status'] | undefined> {
-  try {
-    return await callOperator(home, 'Status');
-  } catch (error) {
-    if (error instanceof KeyspanError && error.code === 'KeyspanNotRunning') return undefined;
-    throw error;
-  }
+export const findStatus = (home: Home): Promise<OperatorResults['Status'] | undefined> =>
+  callOperator(home, 'Status').catch(ignoreStopped);
+
+/** Like `findStatus`, but accepts a daemon of another version. */
+export const findAnyStatus = (home: Home): Promise<OperatorResults['Status'] | undefined> =>
+  callAnyVersion(home, 'Status').catch(ignoreStopped);
+
+function ignoreStopped(error: unknown): undefined {
+  if (isKeyspanError(error, 'KeyspanNotRunning')) return undefined;
+  throw error;
 }
 
 /**
@@ -250,6 +220,7 @@ export const isDaemonGone = (error: unknown): boolean =>
 export async function fetchMetrics(given: Home): Promise<string> {
   const home = await awaitSockets(given);
   const timeoutMs = LIMITS.operator_timeout_ms;
+  await requireOwnVersion(home, timeoutMs);
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const message = { method: 'GET', body: '', signal };
@@ -259,88 +230,4 @@ export async function fetchMetrics(given: Home): Promise<string> {
     throw explain(error, { home, action: 'metrics', ...(signal.aborted && { timeoutMs }) });
   }
   throw new KeyspanError('KeyspanConnection', 'the daemon could not collect its metrics');
-}
-
-/**
- * Explains why a daemon that may be running cannot be reached: the home belongs to another user, or
- * the sockets were deleted and have not come back, as with a daemon of 0.9.0 or earlier.
- */
-export function whyUnreachable(home: Home): string | undefined {
-  if (isInaccessible(home.root)) return `This user has no access to ${home.root}.`;
-  if (existsSync(home.runtime)) return undefined;
-  const running = findDaemon(home);
-  if (!running) return undefined;
-  const what = `process ${running.pid} is the daemon of ${home.root}, but its sockets are gone`;
-  return `${what}: ${home.runtime} was removed. Stop it with \`keyspan down\`, and start it again.`;
-}
-
-function isInaccessible(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return false;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EACCES';
-  }
-}
-
-async function exchange(
-  socketPath: string,
-  path: string,
-  message: { method: string; body: string; signal: AbortSignal },
-): Promise<{ status: number; body: string }> {
-  const { method, body: sent, signal } = message;
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const headers = {
-      'content-type': 'application/json',
-      'content-length': Buffer.byteLength(sent),
-      [SENDER_HEADER]: formatSender(process.pid),
-    };
-    // an empty server name saves the milliseconds Node would spend checking whether the host is an
-    // IP address
-    const to = { socketPath, servername: '', path };
-    const options = { ...to, method, headers, agent: false as const };
-    sendRequest({ ...options, signal }, resolve)
-      .once('error', reject)
-      .end(sent);
-  });
-  const chunks: Buffer[] = [];
-  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  return { status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8') };
-}
-
-/** @param context.timeoutMs present if the call ran out of time */
-function explain(
-  cause: unknown,
-  context: { home: Home; action: OperatorAction | 'metrics'; timeoutMs?: number },
-): unknown {
-  const { home, action, timeoutMs } = context;
-  if (timeoutMs !== undefined) {
-    const what = `the daemon did not respond to ${action}`;
-    return timedOut('KeyspanDeadlineExceeded', { what, limitMs: timeoutMs, cause });
-  }
-  const code = (cause as { code?: unknown }).code;
-  if (typeof code === 'string' && CUT_CODES.has(code))
-    return new KeyspanError('KeyspanConnection', CUT, { cause, ...withKind('connection-cut') });
-  if (typeof code !== 'string' || !('syscall' in (cause as object))) {
-    if (!(cause instanceof SyntaxError)) return cause;
-    return new KeyspanError('KeyspanConnection', "the daemon's response is not valid JSON", {
-      cause,
-    });
-  }
-  if (NOT_LISTENING_CODES.has(code)) {
-    const obstacle = whyUnreachable(home);
-    if (obstacle) return new KeyspanError('KeyspanConnection', obstacle, { cause });
-    const problem = `no daemon is running for ${home.root};`;
-    const remedy = `start it with: ${suggestStart(home)}`;
-    if (findService(home) === undefined) {
-      return errorWithRemedy('KeyspanNotRunning', { problem, remedy, cause });
-    }
-    const options = { cause, ...withKind('stopped-service') };
-    return new KeyspanError('KeyspanNotRunning', `${problem} ${remedy}`, options);
-  }
-  return new KeyspanError(
-    'KeyspanConnection',
-    `could not communicate over the daemon's socket: ${code}`,
-    { cause },
-  );
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { callLongRunning } from '../../src/installation/operator-client.js';
 import type { Home } from '../../src/core/home-paths.js';
+import { readVersion } from '../../src/core/package-file.js';
 import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -25,6 +26,7 @@ beforeEach(async () => {
   home = { ...findHome(root), operatorSocket: join(root, 'admin.sock') };
   server = createServer((request, response) => {
     if (request.url === '/v1/HsmAdd') return void (joining = response);
+    if (request.url === '/v1/Version') return answer(response, { version: readVersion() });
     probes += 1;
     if (answersStatus) answer(response, {});
     else response.destroy();

@@ -19,7 +19,7 @@ export async function judgeClusterCertificates(
   judge = judgeCertificate,
 ): Promise<Finding[]> {
   const findings = listClusters(status).map(async ({ id }) => {
-    // the daemon may be of an older release, or the cluster may be gone by now
+    // the daemon may have another version, or the cluster may be gone by now
     const found = await callOperator(home, 'ClusterCertificates', { cluster: id }).catch(() => {});
     return found?.certificates.flatMap((certificate) => judge(id, certificate)) ?? [];
   });

@@ -1,14 +1,16 @@
 // What `up`, `status` and `doctor` say about a daemon whose home or program has changed under it.
+import type { Home } from '../../core/home-paths.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
+import { adviseRestart } from '../../installation/daemon-version.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { warning, wrong, type Finding } from '../finding.js';
 import { adviseOnRenamedEphemeral } from './homeless-daemon.js';
 
-export const judgeDaemon = (status: InstallationStatus): Finding[] => [
+export const judgeDaemon = async (home: Home, status: InstallationStatus): Promise<Finding[]> => [
   ...judgeHome(status),
-  ...judgeProgram(status),
+  ...(await judgeProgram(home, status)),
 ];
 
 export function withWarnings(
@@ -39,22 +41,17 @@ function judgeHome(status: InstallationStatus): Finding[] {
   return [wrong(what, advice)];
 }
 
-function judgeProgram(status: InstallationStatus): Finding[] {
+async function judgeProgram(home: Home, status: InstallationStatus): Promise<Finding[]> {
   const { version, programChange, homeChange } = status;
-  // the advice for the home includes a restart
-  const advice = homeChange ? 'A restart repairs this too.' : adviseRestart(status);
   const own = readVersion();
+  if (version === own && programChange === undefined) return [];
+  // the advice for the home includes a restart
+  const advice = homeChange ? 'A restart repairs this too.' : await adviseRestart(home, status);
   const versions = line`the daemon has version ${version}, and this command ${own}`;
   if (programChange === 'missing') {
     const gone = "the daemon's program files are gone, so some of its services will fail";
     return [wrong(version === own ? gone : `${gone} (${versions})`, advice)];
   }
-  if (version !== own) return [warning(versions, advice)];
-  if (programChange !== 'replaced') return [];
+  if (version !== own) return [warning(`${versions}, so most commands refuse it`, advice)];
   return [warning("the daemon's program files have changed since it started", advice)];
 }
-
-const adviseRestart = ({ ephemeral }: InstallationStatus): string =>
-  ephemeral
-    ? 'Stop this ephemeral installation and start a new one when you no longer need its keys.'
-    : 'A restart keeps your keys, but discards snapshots. Run: keyspan restart';

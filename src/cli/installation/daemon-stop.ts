@@ -5,7 +5,9 @@ import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
 import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator, isDaemonGone, whyUnreachable } from '../../installation/operator-client.js';
+import { askIfKnown } from '../../installation/daemon-version.js';
+import { callAnyVersion, isDaemonGone } from '../../installation/operator-client.js';
+import { whyUnreachable } from '../../installation/operator-transport.js';
 import { waitForExit } from '../../installation/daemon-process.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note } from '../../terminal/output.js';
@@ -59,7 +61,7 @@ export async function stopBeforeStart(
   options: StopOptions,
   status: InstallationStatus,
 ): Promise<void> {
-  const settings = status.ephemeral ? await callOperator(home, 'StartSettings') : undefined;
+  const settings = status.ephemeral ? await askIfKnown(home, 'StartSettings') : undefined;
   if (settings?.hasOwner) {
     const message =
       line`${home.root} was ${status.homeChange ?? ''}, but belongs to a command or a test that ` +
@@ -74,7 +76,7 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<HomeRepor
   try {
     if (existsSync(home.operatorSocket)) {
       const answerMs = Math.min(timeoutMs, LIMITS.operator_timeout_ms);
-      const { leniencies, ...report } = await callOperator(home, 'Shutdown', {}, answerMs);
+      const { leniencies, ...report } = await callAnyVersion(home, 'Shutdown', answerMs);
       const closingLine = formatClosingLine(leniencies);
       if (closingLine !== undefined) note(closingLine);
       return report;

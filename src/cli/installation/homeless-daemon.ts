@@ -1,9 +1,7 @@
 // A daemon whose home was deleted, replaced or renamed still answers on the old path's sockets.
 import { newHome, type Home } from '../../core/home-paths.js';
-import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
-import { isMissing } from '../../core/files/file-identity.js';
 import { hasDatabase } from '../../home/home-contents.js';
 import { findDaemon } from '../../home/home-processes.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
@@ -15,13 +13,6 @@ export function isHomeless(home: Home, report: HomeReport): boolean {
   // under its new name, a renamed home still has its daemon
   const isNewName = report.homeChange === 'renamed' && findDaemon(home)?.pid === report.pid;
   return report.homeChange !== undefined && !isNewName;
-}
-
-/** Adds what a daemon up to 0.13.0 does not notice by itself: that its home was deleted. */
-export function noticeDeletion(home: Home, status: InstallationStatus): InstallationStatus {
-  const isSilent = status.homeChange === undefined && status.version !== readVersion();
-  const isDeleted = isSilent && [home.secrets, home.store, home.daemonRecord].every(isMissing);
-  return isDeleted ? { ...status, homeChange: 'deleted' } : status;
 }
 
 /** Advises on an ephemeral installation whose home was renamed, which a restart cannot help. */

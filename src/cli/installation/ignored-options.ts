@@ -12,14 +12,14 @@ import { ALL_SETTINGS, type NamedSetting } from '../../settings/settings.js';
 /** A new start cannot change these in an existing home. */
 const FIXED = ['region', 'account', 'eniMode', 'fips'];
 
-/** The value in use for each setting: null if it is unset, undefined if the daemon is too old. */
+/** The value in use for each setting: null if it is unset. */
 type Running = Readonly<Record<string, unknown>>;
 
 function findRunningValues(status: InstallationStatus): Running {
   const { cluster, settings, ephemeral, region, account } = status;
-  const reported = settings && ALL_SETTINGS.map(({ name }) => [name, settings[name] ?? null]);
+  const reported = ALL_SETTINGS.map(({ name }) => [name, settings?.[name] ?? null]);
   return {
-    ...(Object.fromEntries(reported ?? []) as Running),
+    ...(Object.fromEntries(reported) as Running),
     ephemeral,
     region,
     account,
@@ -119,8 +119,6 @@ function explain(
   format: (value: unknown) => string,
 ): string {
   const { name, secret } = setting;
-  const older = 'an older version is running, which may differ.';
-  if (actual === undefined) return `${older} To change that, run \`keyspan down\` first.`;
   const restart = 'To change that, use `keyspan restart` instead.';
   // a daemon never reveals this one, so it may well be the same
   if (name === 'pkcs11Secret') return `the installation keeps the one it started with. ${restart}`;

@@ -8,7 +8,8 @@ import { findHome } from '../../home/find-home.js';
 import { LogFollower } from '../../core/logs/log-follower.js';
 import { archivePaths } from '../../core/logs/log-paths.js';
 import { printable } from '../../core/text/printable-text.js';
-import { resolveHsm } from '../../installation/cluster-selection.js';
+import { matchHsm } from '../../installation/cluster-selection.js';
+import { findAnyStatus } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { integer } from '../../terminal/option-values.js';
@@ -71,7 +72,8 @@ async function* keepLast(lines: AsyncIterable<string>, count: number): AsyncGene
 async function findHsm(options: LogsOptions): Promise<{ hsm: string } | undefined> {
   const { hsm: zone } = options;
   if (zone === undefined || !/^(?:[a-z-]+-\d)?[a-z]$/.test(zone)) return undefined;
-  const hsm = await resolveHsm(options, zone);
+  const status = await findAnyStatus(findHome(options.home));
+  const hsm = status ? matchHsm(status, zone) : zone;
   if (hsm !== zone) return { hsm };
   throw new KeyspanError('KeyspanUsage', `No HSM is running in zone ${zone}. Give an HSM's id.`);
 }

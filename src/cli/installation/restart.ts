@@ -21,7 +21,8 @@ import {
 } from '../../installation/daemon-process.js';
 import { DaemonFile } from '../../installation/daemon-file.js';
 import { requireOwnHome } from '../../home/home-owner.js';
-import { callOperator, findStatus } from '../../installation/operator-client.js';
+import { askIfKnown, CANNOT_RESTART } from '../../installation/daemon-version.js';
+import { callAnyVersion, callOperator, findAnyStatus } from '../../installation/operator-client.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { createTokens } from '../../installation/softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
@@ -34,7 +35,7 @@ import { addSeedAndMode, up, type UpOptions } from './up.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { isFreshCopy } from '../../home/home-processes.js';
 import { addHome } from '../../terminal/advised-home.js';
-import { isHomeless, noticeDeletion } from './homeless-daemon.js';
+import { isHomeless } from './homeless-daemon.js';
 
 export function define(program: Command): void {
   const command = program
@@ -58,9 +59,8 @@ async function restart(flags: UpOptions): Promise<number> {
   const given = { ...addSeedAndMode(flags), heldLock };
   // the previous holder may have moved the sockets
   const home = findHome(given.home);
-  const answer = await findStatus(home);
-  if (!answer) return await startAgain(home, given);
-  const status = noticeDeletion(home, answer);
+  const status = await findAnyStatus(home);
+  if (!status) return await startAgain(home, given);
   const replace = isHomeless(home, status) ? replaceHomelessDaemon : replaceDaemon;
   return await replace(home, status, given);
 }
@@ -71,10 +71,17 @@ async function replaceHomelessDaemon(
   status: InstallationStatus,
   given: UpOptions,
 ): Promise<number> {
-  const last = describeStart(status, await callOperator(home, 'StartSettings'));
+  const last = describeStart(status, await readStartSettings(home));
   const hsms = isHome(home) ? undefined : status.cluster?.hsms.length;
   // it reads its seed and tokens before it ends the old daemon
   return await up({ ...(hsms && { hsms }), ...inherit(last, given) });
+}
+
+/** @throws KeyspanError KeyspanRefused if a restart would lose them */
+async function readStartSettings(home: Home): Promise<StartSettings> {
+  const settings = await askIfKnown(home, 'StartSettings');
+  if (settings) return settings;
+  throw new KeyspanError('KeyspanRefused', `The daemon has another version. ${CANNOT_RESTART}`);
 }
 
 /** A daemon that this command started would run outside the service, and block it. */
@@ -147,7 +154,7 @@ async function replaceDaemon(
   status: InstallationStatus,
   given: UpOptions,
 ): Promise<number> {
-  const previous = await callOperator(home, 'StartSettings');
+  const previous = await readStartSettings(home);
   requireRestartable(status, previous);
   requireMode(given.fips, status.cluster);
   const last = describeStart(status, previous);
@@ -221,7 +228,7 @@ async function startAsBefore(
 
 /** The token and PIN that `keyspan env` prints, which a daemon has only in memory. */
 async function findKnownTokens(home: Home, status: InstallationStatus): Promise<TokenSpec[]> {
-  const { token } = status.tokens ? await callOperator(home, 'TokenDefault') : {};
+  const { token } = status.tokens ? await callAnyVersion(home, 'TokenDefault') : {};
   return token?.pin ? [{ label: token.label, pin: token.pin }] : [];
 }
 

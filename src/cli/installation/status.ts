@@ -1,10 +1,11 @@
 import type { Home } from '../../core/home-paths.js';
+import { readVersion } from '../../core/package-file.js';
 import { findHome } from '../../home/find-home.js';
 import { explainKilledDaemon } from '../../home/killed-daemon.js';
 import { line } from '../../core/text/printable-text.js';
 import { findService, suggestStart } from '../../home/service.js';
 import { sh } from '../../core/text/shell-words.js';
-import { findStatus } from '../../installation/operator-client.js';
+import { findAnyStatus } from '../../installation/operator-client.js';
 import { judgeClusterCertificates, judgeValidity } from '../clusters/certificate-findings.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { noteNextSteps } from '../clusters/cluster-list.js';
@@ -18,7 +19,6 @@ import { findMissingParts } from './missing-parts.js';
 import { warnOfExpiringClients, warnOfReadableSecret } from './upkeep.js';
 import { addHome } from '../../terminal/advised-home.js';
 import { judgeDaemon, withWarnings } from './daemon-findings.js';
-import { noticeDeletion } from './homeless-daemon.js';
 
 export function define(program: Command): void {
   program.add('status', 'show what is running; exit code 3 if nothing is').handle(status);
@@ -44,13 +44,13 @@ async function addWarnings(home: Home, found: InstallationStatus): Promise<Insta
       : [];
   const upkeep = await Promise.all([...certificates, warnOfReadableSecret(home)]);
   const missing = await findMissingParts(home, found);
-  const findings = [...judgeDaemon(found), ...missing, ...upkeep.flat()];
+  const findings = [...(await judgeDaemon(home, found)), ...missing, ...upkeep.flat()];
   return withWarnings(found, findings);
 }
 
 async function status(options: SharedOptions): Promise<number> {
   const home = findHome(options.home);
-  const last = await findStatus(home);
+  const last = await findAnyStatus(home);
   if (!last) {
     if (options.json) printJson({ state: 'STOPPED' });
     else print(describeStopped(home));
@@ -58,7 +58,8 @@ async function status(options: SharedOptions): Promise<number> {
     if (cause) note(cause);
     return EXIT.notRunning;
   }
-  const found = await addWarnings(home, await refreshHealth(home, noticeDeletion(home, last)));
+  const fresh = last.version === readVersion() ? await refreshHealth(home, last) : last;
+  const found = await addWarnings(home, fresh);
   if (options.json) printJson(found);
   else {
     print(statusText(found));

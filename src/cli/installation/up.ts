@@ -59,8 +59,7 @@ import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
 import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 import { describeLoggedProblems } from './logged-problems.js';
-import { judgeDaemon, withWarnings } from './daemon-findings.js';
-import { isHomeless, noticeDeletion } from './homeless-daemon.js';
+import { isHomeless } from './homeless-daemon.js';
 
 const POLL_MS = 100;
 /** how often to try starting while the store is locked by a daemon that has not registered yet */
@@ -109,14 +108,16 @@ export async function up(flags: UpOptions): Promise<number> {
   for (let tries = 1; ; tries += 1) {
     // a running daemon records where its sockets are
     const home = findHome(options.home);
-    const answer = await awaitRunning(home, deadline);
-    const running = answer && noticeDeletion(home, answer);
+    const running = await awaitRunning(home, deadline);
     if (running && isHomeless(home, running)) {
       await checkRequirements(home);
       await (await import('./daemon-stop.js')).stopBeforeStart(home, options, running);
       continue;
     }
     if (running) {
+      const { requireOwnVersion } = await import('../../installation/daemon-version.js');
+      const { judgeDaemon, withWarnings } = await import('./daemon-findings.js');
+      await requireOwnVersion(home, timeoutMs);
       // nothing is starting, so a long seed must not keep other commands waiting
       ownLock?.[Symbol.dispose]();
       refuseSecondDaemon(home, running.pid);
@@ -128,7 +129,8 @@ export async function up(flags: UpOptions): Promise<number> {
         await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
       }
       const { status, code } = await recoverIfAsked(home, running, options);
-      const whole = withWarnings(await addTokens(tokens, home, status), judgeDaemon(running));
+      const findings = await judgeDaemon(home, running);
+      const whole = withWarnings(await addTokens(tokens, home, status), findings);
       announce(home, whole, { ...options, already: true });
       return code;
     }
@@ -223,16 +225,17 @@ async function awaitRunning(
   while (!existsSync(home.operatorSocket)) {
     // the operator client is loaded lazily, because it is not needed when no daemon is running
     if (!findDaemon(home) || hasPassed(deadline)) return undefined;
-    const { awaitSockets, whyUnreachable } = await import('../../installation/operator-client.js');
+    const { awaitSockets } = await import('../../installation/operator-client.js');
+    const { whyUnreachable } = await import('../../installation/operator-transport.js');
     home = await awaitSockets(home);
     const obstacle = whyUnreachable(home);
     if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
     await pause(POLL_MS);
   }
-  const { findStatus } = await import('../../installation/operator-client.js');
+  const { findAnyStatus } = await import('../../installation/operator-client.js');
   let status: InstallationStatus | undefined;
   const hasStarted = async (): Promise<boolean> => {
-    status = await findStatus(home);
+    status = await findAnyStatus(home);
     return status?.state !== 'STARTING';
   };
   await waitUntil(hasStarted, { deadline, pollMs: POLL_MS });

@@ -17,7 +17,7 @@ const READ_BY_OTHERS = 0o044;
 const ENTERED_BY_OTHERS = 0o011;
 
 export async function warnOfExpiringClients(home: Home): Promise<Finding[]> {
-  // a daemon of 0.8.0 or earlier has no list, and one without its leader cannot read it
+  // a daemon of another version is refused, and one without its leader cannot read the list
   const listed = await callOperator(home, 'CertificateList').catch(() => undefined);
   const expiring = (listed?.certificates ?? [])
     .filter(isAboutToExpire)

@@ -20,7 +20,7 @@ import {
   warnOfRootCertificate,
 } from '../installation/upkeep.js';
 import { describeVersion } from '../version-text.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { callAnyVersion } from '../../installation/operator-client.js';
 import { listClusters } from '../../installation/cluster-selection.js';
 import { describeFaults } from '../status-text.js';
 import { diagnoseAwsClients } from './aws-clients.js';
@@ -41,7 +41,6 @@ import { diagnoseRedirect } from './redirect-diagnosis.js';
 import { loadModules } from '../../installation/requirements.js';
 import { isUsable } from '../../protocol/cloudhsm/usable-states.js';
 import { judgeDaemon } from '../installation/daemon-findings.js';
-import { noticeDeletion } from '../installation/homeless-daemon.js';
 
 /** Checks everything between an application and the cluster. */
 export async function diagnose(
@@ -59,7 +58,7 @@ export async function diagnose(
   return [
     // problems with the machine cause all the other problems, so list them first
     ...needed.filter(({ isFine }) => !isFine),
-    ...(status ? judgeDaemon(noticeDeletion(home, status)) : []),
+    ...(status ? await judgeDaemon(home, status) : []),
     ...daemon(home, status),
     ...(status ? await judgeClusterCertificates(home, status) : []),
     ...(status ? await warnOfExpiringClients(home) : []),
@@ -146,7 +145,7 @@ function checkAlgorithms(): Finding {
 
 async function fetchStatus(home: Home): Promise<InstallationStatus | undefined> {
   try {
-    return await callOperator(home, 'Status');
+    return await callAnyVersion(home, 'Status');
   } catch (error) {
     if (isKeyspanError(error)) return undefined;
     throw error;

@@ -102,7 +102,10 @@ export interface TokenContents {
   readonly total: number;
 }
 
-/** How a daemon was started. Settings are by name, and secret ones are left out. */
+/**
+ * How a daemon was started. Settings are by name, and secret ones are left out. `restart` reads this
+ * from a daemon of any release, so a new field must be optional.
+ */
 export interface StartSettings {
   readonly flags: Readonly<Record<string, unknown>>;
   /** from `keyspan.yaml`, as it was then */
@@ -112,7 +115,7 @@ export interface StartSettings {
   readonly secretVariables?: readonly string[];
   /** false if a terminal, a container or a service manager waits for it */
   readonly isDetached: boolean;
-  /** whether a command or a test has started it, and will remove it; absent up to 0.13.0 */
+  /** whether a command or a test has started it, and will remove it */
   readonly hasOwner?: boolean;
   /** the systemd unit that runs it */
   readonly service?: string | undefined;
@@ -154,7 +157,10 @@ export interface ClusterEndpoints {
   readonly trustAnchor?: string | undefined;
 }
 
-/** The status of an installation that has a default cluster. */
+/**
+ * The status of an installation that has a default cluster. `status`, `doctor` and `restart` read
+ * this from a daemon of any release, so a new field that they use must be optional.
+ */
 export interface StatusDocument {
   readonly state: 'STARTING' | 'READY' | 'DEGRADED' | 'UNAVAILABLE' | 'STOPPING';
   readonly version: string;
@@ -194,9 +200,9 @@ export interface StatusDocument {
   readonly warnings?: readonly string[];
   /** only in the `softhsm` profile */
   readonly tokens?: readonly TokenStatus[];
-  /** the settings that the daemon started with, except secrets; absent up to 0.2.0 */
+  /** the settings that the daemon started with, except secrets */
   readonly settings?: Readonly<Record<string, unknown>>;
-  /** what other machines can reach; absent up to 0.8.0 */
+  /** what other machines can reach */
   readonly remote?: readonly RemoteListener[];
   readonly endpoints: {
     readonly websocket: readonly string[];
@@ -254,7 +260,7 @@ export interface SeedResult {
   readonly tokens?: TokenSeedResult;
   /** what is probably a mistake in the seed, one line for each */
   readonly warning?: string;
-  /** the lines of `warning` that are about policies; absent before 0.10.0 */
+  /** the lines of `warning` that are about policies */
   readonly policyWarnings?: readonly string[];
 }
 
@@ -308,6 +314,7 @@ const tokenText = text({ min: 0, max: 1_024 });
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
 
 export const OPERATOR_ACTIONS = {
+  Version: action(empty, returns<{ readonly version: string }>()),
   Status: action(empty, returns<InstallationStatus>()),
   ...CREDENTIAL_ACTIONS,
   StartSettings: action(empty, returns<StartSettings>()),

@@ -12,7 +12,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 const UP = ['up', '--detach', '--port', '0', '--hsms', '1'];
 
 /** Starts a daemon from a copy of the build. */
-function startCopy(version?: string) {
+function startCopy(version?: string, options: string[] = []) {
   const folder = temporaryDirectory();
   const [program, home] = [join(folder, 'program'), join(folder, 'home')];
   mkdirSync(program);
@@ -24,7 +24,8 @@ function startCopy(version?: string) {
   const changed = { ...manifest, version: version ?? manifest.version };
   writeFileSync(join(program, 'package.json'), JSON.stringify(changed));
   onTestFinished(async () => void (await keyspan(['down'], { home })));
-  execFileSync(process.execPath, [join(program, 'dist/cli/keyspan.cjs'), ...UP, '--home', home]);
+  const command = [join(program, 'dist/cli/keyspan.cjs'), ...UP, ...options, '--home', home];
+  execFileSync(process.execPath, command);
   return { program, home };
 }
 
@@ -61,10 +62,42 @@ test('up, status and doctor notice changed program files', MANY_STEPS, async () 
   });
 });
 
-test('another version is named, and is ended only if its home is gone', MANY_STEPS, async () => {
+test(
+  'another version is refused until one restart, which keeps the settings',
+  MANY_STEPS,
+  async () => {
+    const { home } = startCopy('0.1.1', ['--enforce', '--token', 'test:1234']);
+    const run = (words: string) => keyspan(words.split(' '), { home });
+    const readSettings = async () =>
+      JSON.parse(String((await run('status --json')).stdout)).settings;
+    const before = await readSettings();
+    await step('other commands', async () => {
+      for (const words of ['up --detach', 'env', 'key list', 'hsm list', 'clock advance 1d']) {
+        const { code, stderr } = await run(words);
+        expect([words, code]).toEqual([words, 1]);
+        expect(stderr).toMatch(/has version 0\.1\.1[^]*keyspan restart/);
+      }
+    });
+    await step('the commands that work with any version', async () => {
+      for (const words of ['status', 'doctor']) {
+        expect(String((await run(words)).stdout)).toMatch(/version 0\.1\.1[^]*keyspan restart/);
+      }
+      expect((await run('logs --hsm a')).code).toBe(0);
+    });
+    await step('the restart', async () => {
+      expect((await run('restart')).code).toBe(0);
+      expect(await readSettings()).toEqual({
+        ...before,
+        port: expect.any(Number),
+        hsms: expect.anything(),
+      });
+      expect(String((await run('env')).stdout)).toContain('1234');
+    });
+  },
+);
+
+test('up ends a daemon of another version if its home is gone', MANY_STEPS, async () => {
   const { home } = startCopy('0.1.1');
-  await expectWarning(home, 'the daemon has version 0.1.1', 0);
-  expect((await keyspan(['status'], { home })).stdout.toString()).toContain('0.1.1 is READY');
   // the daemon may write a file just as its folder is being removed
   await vi.waitFor(() => rmSync(home, { recursive: true }));
   const { stdout, stderr } = await keyspan(UP, { home });

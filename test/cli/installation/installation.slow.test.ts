@@ -127,17 +127,6 @@ describe('a running installation', () => {
   });
 });
 
-describe('a daemon of an older version', () => {
-  const older = useFakeInstallation();
-
-  test('has options that up cannot compare', async () => {
-    const args = ['up', '--faults', '--region', 'us-east-1'];
-    const { code, stderr } = await quickKeyspan(args, { home: older.home.root });
-    expect(code).toBe(0);
-    expect(stderr).toMatch(/^Warning: --faults is ignored: an older version is running.*\n$/);
-  });
-});
-
 describe('hsm', () => {
   test('list', async () => {
     const { cluster } = await daemon.status();

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import type { Home } from '../../../src/core/home-paths.js';
+import { readVersion } from '../../../src/core/package-file.js';
 import { findHome } from '../../../src/home/find-home.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 
@@ -18,6 +19,7 @@ export class FakeInstallation {
   readonly home: Home;
   readonly calls: { action: string; params: object }[] = [];
   admin: OperatorBehaviour = () => ({});
+  version = readVersion();
   #server: Server | undefined;
   readonly #folder: string;
 
@@ -41,6 +43,8 @@ export class FakeInstallation {
       request.on('end', () => {
         const action = (request.url ?? '').replace('/v1/', '');
         const params = JSON.parse(Buffer.concat(chunks).toString('utf8')) as object;
+        if (action === 'Version')
+          return void response.end(JSON.stringify({ version: this.version }));
         this.calls.push({ action, params });
         const answer = action === 'Status' ? this.status() : this.admin(action, params);
         const failed = typeof answer === 'object' && answer !== null && 'error' in answer;
@@ -56,7 +60,7 @@ export class FakeInstallation {
     const hsm = { az: 'us-east-1a', eniIp: '127.0.0.1', pid: 7, keys: 3 };
     return {
       state: 'READY',
-      version: '0.1.0',
+      version: this.version,
       home: this.home.root,
       pid: process.pid,
       ephemeral: false,
@@ -98,6 +102,7 @@ export function useFakeInstallation(admin: OperatorBehaviour = () => ({})): Fake
   beforeEach(() => {
     place.calls.length = 0;
     place.admin = admin;
+    place.version = readVersion();
   });
   return place;
 }

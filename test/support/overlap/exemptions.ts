@@ -19,7 +19,7 @@ const exempt = (group: string, names: string, reason: string): Exemption => ({
 export const WITHOUT_CONFLICT = [
   exempt(
     'operator',
-    `Status Credentials ClusterCertificates CertificateList StartSettings AuditHead
+    `Version Status Credentials ClusterCertificates CertificateList StartSettings AuditHead
     RecordRead OwnRecordRead TestRefusals AwsRefusals MachineAudit ClusterEndpoints PendingWork
     BackupShow CiphertextLocate PrincipalShow ClusterEvidence ClusterReview XksCredentialList
     TokenDefault Pkcs11Refusals ClockShow SnapshotList`,

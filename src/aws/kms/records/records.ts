@@ -1,12 +1,7 @@
 import { isAccount, isFreeAccount, isRegion, aliasArn, keyArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import type { Clock } from '../../../core/clock.js';
-import {
-  isHsmKeyId,
-  isKeyStoreId,
-  isStoredKeyId,
-  isMaterialId,
-} from '../../../core/ids.js';
+import { isHsmKeyId, isKeyStoreId, isStoredKeyId, isMaterialId } from '../../../core/ids.js';
 import type { HsmKeyId, KeyStoreId, KmsKeyId, MaterialId } from '../../../core/ids.js';
 import { cachedPolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
