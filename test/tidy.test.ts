@@ -53,7 +53,7 @@ const markdown = [...everything, ...pages].filter(({ path }) => path.endsWith('.
 
 /** The files that may match on a message, and why. Elsewhere, give the error a `detail`. */
 const TEXT_MATCHES = {
-  'core/errors/released-wording.ts': 'text from an older release, or without a detail',
+  'core/errors/released-wording.ts': 'text without a detail',
   'verdicts/drill/baseline.ts': "a saved row's reason, compared with today's constant",
   'core/errors.ts': 'whether a message is the default one, whatever its words',
   'terminal/error-text.ts': 'commands in backticks, whatever the words around them',

@@ -1,6 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { ServiceError } from '../client/service-error.js';
 import { deadlineIn, hasPassed, pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
@@ -17,12 +16,6 @@ type Kind = 'key store' | 'cluster' | 'alias' | 'key';
 /** A name has not been validated yet, so it may have any length and any characters. */
 const toSubject = (kind: Kind, name: string): string =>
   createHash('sha256').update(`${kind} ${name}`).digest('hex');
-
-/** A daemon of 0.14.0 or earlier has no turns, so its commands just go ahead. */
-function ignoreOlderDaemon(error: unknown): undefined {
-  if (error instanceof ServiceError && error.code === 'UnknownOperationException') return undefined;
-  throw error;
-}
 
 /**
  * The turns of one command, which keep other commands from changing the same things between its
@@ -67,8 +60,8 @@ export class Turns implements AsyncDisposable {
 
   /** @returns a test of whether any command had a name at the time of this call */
   async findTaken(kind: Kind): Promise<(name: string) => boolean> {
-    const listed = await callOperator(this.#home, 'TurnList').catch(ignoreOlderDaemon);
-    const subjects = new Set(listed?.subjects);
+    const listed = await callOperator(this.#home, 'TurnList');
+    const subjects = new Set(listed.subjects);
     return (name) => subjects.has(toSubject(kind, name));
   }
 
@@ -80,8 +73,8 @@ export class Turns implements AsyncDisposable {
       subjects: names.slice(0, LIMITS.turn_subjects_max).map((name) => toSubject(kind, name)),
       holder: `process ${process.pid} on ${hostname()}`,
     };
-    const answer = await callOperator(this.#home, 'TurnTake', turn).catch(ignoreOlderDaemon);
-    if (!answer || answer.heldBy !== undefined) return answer?.heldBy;
+    const { heldBy } = await callOperator(this.#home, 'TurnTake', turn);
+    if (heldBy !== undefined) return heldBy;
     this.#ids.push(turn.id);
     keepCallOpen(this.#home, 'TurnKeep', turn, this.#ended.signal);
     return undefined;

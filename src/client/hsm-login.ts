@@ -112,8 +112,7 @@ export class HsmLogin {
     options?: CallOptions,
   ): Promise<ChangedUser> {
     const { password } = request;
-    // a daemon of 0.3.0 gives no receipts, and would refuse the field
-    const params = this.#receipt ? { ...request, withReceipt: true } : request;
+    const params = { ...request, withReceipt: true };
     try {
       const { receipt, ...changed } = await this.call('UserChangePassword', params, options);
       this.#password = password;

@@ -6,15 +6,11 @@ import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { retry } from '../core/tasks/retry.js';
 import {
-  P11_RESUMABLE_SUBPROTOCOL,
+  P11_SUBPROTOCOL,
   P11_RESUME_HEADER,
   P11_STREAM_HEADER,
 } from '../protocol/keyspan/client-frames.js';
-import {
-  formatCloudHsmSettings,
-  P11_CLOUDHSM_HEADER,
-  type CloudHsmSettings,
-} from '../protocol/keyspan/cloudhsm-client.js';
+import { P11_CLOUDHSM_HEADER, type CloudHsmSettings } from '../protocol/keyspan/cloudhsm-client.js';
 import { ResumableStream } from '../core/streams/resumable-stream.js';
 import { resolveEndpoints, type LookupOptions } from './address-lookup.js';
 import { reconnectMs } from './connection/failover.js';
@@ -116,13 +112,13 @@ class StreamConnection {
     const { ca, certificate, privateKey, cloudHsm, tunnel } = this.#options;
     const settings = {
       tunnel,
-      subprotocol: P11_RESUMABLE_SUBPROTOCOL,
+      subprotocol: P11_SUBPROTOCOL,
       ca,
       cert: certificate,
       key: privateKey,
       headers: {
         ...(cloudHsm?.credentials && (await signUpgrade(url.href, cloudHsm.credentials))),
-        ...(cloudHsm && { [P11_CLOUDHSM_HEADER]: formatCloudHsmSettings(cloudHsm.settings) }),
+        ...(cloudHsm && { [P11_CLOUDHSM_HEADER]: JSON.stringify(cloudHsm.settings) }),
         [P11_STREAM_HEADER]: this.#id,
         ...(this.#state === 'known' && { [P11_RESUME_HEADER]: 'yes' }),
       },

@@ -10,8 +10,6 @@ export interface RequestIdentity {
   readonly token: string;
   /** the content of the request, with its fields sorted */
   readonly request: string;
-  /** the same in the client's order, by which releases up to 0.8.0 have stored it */
-  readonly requestAsSent?: string | undefined;
 }
 
 /**

@@ -88,11 +88,6 @@ export class HomeLock implements Disposable {
     return findHolder(home) === undefined;
   }
 
-  /** Whether the lock's file has been deleted, or has moved with the home. */
-  get isLost(): boolean {
-    return this.#file !== undefined && !this.#isHeld();
-  }
-
   #isHeld(): boolean {
     const current = tryOr(() => identifyLockFile(this.#home.lock), undefined);
     return current !== undefined && current === this.#file;

@@ -31,7 +31,7 @@ export const findDaemon = (home: Home): ProcessIdentity | undefined =>
  */
 export const STOP_SIGNAL = 'SIGALRM';
 
-/** Daemons up to 0.13.0 do not handle `STOP_SIGNAL`. */
+/** `down` stops a daemon of any release, and one that records no signal does not handle ours. */
 export const findStopSignal = (home: Home): NodeJS.Signals =>
   readText(home.daemonRecord, 'stopSignal') === STOP_SIGNAL ? STOP_SIGNAL : 'SIGTERM';
 

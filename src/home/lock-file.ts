@@ -28,7 +28,6 @@ export function findHolder(home: Home, path = home.lock): Holder | undefined {
   const holder = findOwnProcess(home, path) ?? findUnrecordedDaemon(home, path);
   if (!holder || isCopiedFile(path)) return undefined;
   const recorded = readRecordedField(path, 'activity');
-  // up to 0.14.0, only a restart took the lock
   const activity = ACTIVITIES.find((known) => known === recorded) ?? 'restarting';
   return { pid: holder.pid, activity };
 }

@@ -10,8 +10,6 @@ import { FileError } from '../core/text/input-file.js';
 
 const PREFIX = 'keyspan-run-';
 const OWNER = new RegExp(String.raw`^${PREFIX}(\d+)-(?:(\d+)-)?\w{6}$`);
-/** Folders from releases up to 0.2.0 name no owner, and count as abandoned at this age. */
-const ABANDONED_MS = 3_600_000;
 
 /** Containers can share a temporary directory, but cannot see each other's processes. */
 const findPidNamespace = (): string => String(tryOr(() => statSync('/proc/self/ns/pid').ino, 0));
@@ -73,6 +71,5 @@ function isAbandoned(path: string): boolean {
   if (namespace !== undefined && namespace !== findPidNamespace()) return false;
   const mark = readIdentity(findHome(path).ephemeralMark);
   if (mark) return hasEnded(mark);
-  if (owner !== undefined) return hasEnded({ pid: Number(owner), startedAt: '' });
-  return Date.now() - status.mtimeMs > ABANDONED_MS;
+  return owner !== undefined && hasEnded({ pid: Number(owner), startedAt: '' });
 }

@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
-import { ServiceError } from '../client/service-error.js';
 import { readVariable } from '../core/processes/environment.js';
 import { CLIENT_DIR, type Home } from '../core/home-paths.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
@@ -124,18 +123,12 @@ async function clusterVariables(home: Home, cluster: string): Promise<Record<str
   };
 }
 
-/** The token that PKCS #11 applications should use. A daemon of 0.2.0 or older names none. */
+/** The token that PKCS #11 applications should use. */
 export async function findDefaultToken(
   home: Home,
   cluster?: string,
 ): Promise<DefaultToken | undefined> {
-  try {
-    return (await callOperator(home, 'TokenDefault', { cluster })).token;
-  } catch (error) {
-    if (error instanceof ServiceError && error.code === 'UnknownOperationException')
-      return undefined;
-    throw error;
-  }
+  return (await callOperator(home, 'TokenDefault', { cluster })).token;
 }
 
 interface Installation {

@@ -108,6 +108,7 @@ const JAVA_PROPERTIES: Variables = {
   AWS_REGION: 'region',
   AWS_ACCESS_KEY_ID: 'accessKeyId',
   AWS_SECRET_ACCESS_KEY: 'secretAccessKey',
+  AWS_SESSION_TOKEN: 'sessionToken',
   AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'ignoreConfiguredEndpointUrls',
   AWS_USE_FIPS_ENDPOINT: 'useFipsEndpoint',
   AWS_USE_DUALSTACK_ENDPOINT: 'useDualstackEndpoint',

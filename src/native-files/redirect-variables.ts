@@ -77,7 +77,7 @@ export async function redirectVariables(
 /** It begins with the daemon's user, so that other users' programs know whom to trust. */
 function readSecret(home: Home): string {
   const path = join(dirname(softHsmSocket(home)), WATCH_SECRET_FILE);
-  // a daemon of 0.4.0 has none
+  // the folder may just have been emptied, and the daemon has not refilled it yet
   return tryOr(() => `${statSync(path).uid}:${readFileSync(path, 'utf8')}`, '');
 }
 

@@ -69,10 +69,6 @@ const BY_CODE: readonly (readonly [RegExp, string])[] = [
   ],
   [/^NotFoundException/, `\`keyspan key list\` shows the keys. ${NAME_REGION}`],
   [/^AlreadyExistsException/, 'Choose another name; `keyspan key list` shows the aliases in use.'],
-  [
-    /^UnknownOperationException/,
-    'The daemon may be of an older release: stop it, and start it again.',
-  ],
   [/^DisabledException/, 'Enable it with `keyspan key enable KEY`.'],
   [/^(?:KMSInvalidState|InvalidKeyUsage)/, '`keyspan key show KEY` shows its state and usage.'],
   [/^(?:InvalidCiphertext|IncorrectKey)/, '`keyspan audit tail` shows what is wrong with it.'],

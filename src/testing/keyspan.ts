@@ -2,7 +2,6 @@ import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { readPolicyWarnings } from '../core/errors/released-wording.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
@@ -357,9 +356,9 @@ export class Keyspan implements AsyncDisposable {
   }
 
   async #applySeed(path: string): Promise<void> {
-    const { warning = '', policyWarnings } = await callLongRunning(this.#home, 'Seed', { path });
+    const { policyWarnings = [] } = await callLongRunning(this.#home, 'Seed', { path });
     // those about policies mean that a test may pass although AWS would deny it
-    for (const text of policyWarnings ?? readPolicyWarnings(warning)) {
+    for (const text of policyWarnings) {
       if (this.#test) this.#test.warn(text);
       else {
         this.seedWarnings.push(text);

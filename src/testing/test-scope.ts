@@ -1,4 +1,3 @@
-import { ServiceError } from '../client/service-error.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Home } from '../core/home-paths.js';
@@ -185,13 +184,7 @@ export class TestScope {
 
   async #sendSteps(): Promise<void> {
     const steps = this.#undo.flatMap(({ step }) => step ?? []).slice(0, LIMITS.test_undo_steps_max);
-    try {
-      await callOperator(this.#home, 'TestUndo', { id: this.id, steps });
-    } catch (error) {
-      // a daemon of 0.11.0 or earlier lacks this action, and the test can still undo its own steps
-      const isUnknown = error instanceof ServiceError && error.code === 'UnknownOperationException';
-      if (!isUnknown) throw error;
-    }
+    await callOperator(this.#home, 'TestUndo', { id: this.id, steps });
   }
 
   #blameOtherTests({ abandoned }: Refusals): string[] {

@@ -54,7 +54,7 @@ export async function undoAbandoned(home: Home): Promise<number[]> {
 }
 
 async function undoOrphan(home: Home, orphan: Orphan): Promise<string[]> {
-  const { id, name, steps, isGuarded } = orphan;
+  const { id, name, steps } = orphan;
   const { ephemeral } = await callOperator(home, 'Status');
   const warnings: string[] = [];
   const warn = (reason: string): void => {
@@ -63,7 +63,7 @@ async function undoOrphan(home: Home, orphan: Orphan): Promise<string[]> {
   for (const step of orderUndo(steps, (same) => same)) {
     // the user of a persistent installation decides what becomes of the snapshot
     if (step.deleteSnapshot && !ephemeral) continue;
-    if (step.restoreSnapshot && !(ephemeral && isGuarded)) {
+    if (step.restoreSnapshot && !ephemeral) {
       warn("Its snapshot was not restored, because that might undo other clients' changes.");
       continue;
     }

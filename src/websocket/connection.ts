@@ -377,7 +377,7 @@ export class Connection {
     const { idempotency, principal } = this.#options;
     const { content, user, login } = of;
     const caller = user === undefined ? principal.arn : `${principal.arn} ${user}`;
-    const named = { principal: caller, login, token, ...serializeRequest(content) };
+    const named = { principal: caller, login, token, request: serializeRequest(content) };
     return idempotency.run(named, (completion, identity) => {
       call.completion = completion;
       call.identity = identity;

@@ -18,12 +18,9 @@ export interface CompletedRequests {
  * Serializes what must match in a retried request.
  * @throws SerializationException for values that CBOR has and JSON lacks: cycles, huge integers
  */
-export function serializeRequest(
-  content: unknown,
-): Pick<RequestIdentity, 'request' | 'requestAsSent'> {
+export function serializeRequest(content: unknown): string {
   try {
-    const requestAsSent = JSON.stringify(content);
-    return { request: JSON.stringify(sortFields(content)), requestAsSent };
+    return JSON.stringify(sortFields(content));
   } catch (cause) {
     throw new KeyspanError('SerializationException', undefined, { cause });
   }
@@ -76,8 +73,7 @@ export class Idempotency {
       throw new KeyspanError('ValidationException', 'the token was used with another request');
     }
     this.#evict();
-    const requestAsSent = key.requestAsSent && hash(key.requestAsSent);
-    const identity = { principal, token, request, requestAsSent };
+    const identity = { principal, token, request };
     const answer = work(this.#completed?.of(identity), identity);
     const expiresMs = this.#now() + LIMITS.idempotency_ttl_ms;
     const remembered = { request, answer, expiresMs };

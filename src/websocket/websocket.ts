@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { createWebSocketStream, WebSocketServer, type WebSocket } from 'ws';
+import { WebSocketServer, type WebSocket } from 'ws';
 import { isRegion } from '../core/arn.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type KeyspanError } from '../core/errors.js';
@@ -16,7 +16,6 @@ import {
   AWS_PORTS_HEADER,
   REQUEST_IDS_HEADER,
   SET_UP_HEADER,
-  P11_RESUMABLE_SUBPROTOCOL,
   P11_SUBPROTOCOL,
   SUBPROTOCOLS,
   type Subprotocol,
@@ -78,11 +77,7 @@ export class WebSocketEndpoint {
       perMessageDeflate: false,
       maxPayload: LIMITS.request_size_max_bytes,
       handleProtocols: (offered, request) => {
-        if (P11_PATH.test(request.url ?? '')) {
-          return offered.has(P11_RESUMABLE_SUBPROTOCOL)
-            ? P11_RESUMABLE_SUBPROTOCOL
-            : P11_SUBPROTOCOL;
-        }
+        if (P11_PATH.test(request.url ?? '')) return P11_SUBPROTOCOL;
         return SUBPROTOCOLS.find((name) => offered.has(name)) ?? false;
       },
     });
@@ -175,16 +170,12 @@ export class WebSocketEndpoint {
       pkcs11(stream, { chain: getChain(socket), cloudHsm, isRevoked: () => isRevoked(caller) });
     };
     const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
-    const isResumable = offered.includes(P11_RESUMABLE_SUBPROTOCOL);
-    if (!isResumable && !offered.includes(P11_SUBPROTOCOL)) {
-      return refuse(socket, needsSubprotocol([P11_RESUMABLE_SUBPROTOCOL, P11_SUBPROTOCOL]));
+    if (!offered.includes(P11_SUBPROTOCOL)) {
+      return refuse(socket, needsSubprotocol([P11_SUBPROTOCOL]));
     }
-    const carry = isResumable
-      ? this.#streams.find(request.headers, caller.principal, serve)
-      : undefined;
-    if (isResumable && !carry) return void this.#relay(request, socket, caller.principal);
-    const take = carry ?? ((webSocket: WebSocket) => serve(createWebSocketStream(webSocket)));
-    this.#upgradeApplication(request, socket, head, take);
+    const carry = this.#streams.find(request.headers, caller.principal, serve);
+    if (!carry) return void this.#relay(request, socket, caller.principal);
+    this.#upgradeApplication(request, socket, head, carry);
   }
 
   /** Handles a stream that this daemon does not have. */

@@ -4,10 +4,11 @@ import { connect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { createWebSocketStream, WebSocket } from 'ws';
+import { WebSocket } from 'ws';
 import { pause } from '../../src/core/deadline.js';
 import { LIMITS } from '../../src/core/limits.js';
-import { P11_SUBPROTOCOL } from '../../src/protocol/keyspan/client-frames.js';
+import { P11_SUBPROTOCOL, P11_STREAM_HEADER } from '../../src/protocol/keyspan/client-frames.js';
+import { ResumableStream } from '../../src/core/streams/resumable-stream.js';
 import { P11Client } from '../support/pkcs11/p11-client.js';
 import { P11Fixture } from '../support/pkcs11/p11-fixture.js';
 import { packageFile } from '../../src/core/package-file.js';
@@ -66,7 +67,8 @@ function open(name: Listener): Socket {
 async function openApplication(): Promise<{ webSocket: WebSocket; socket: Duplex }> {
   const { ca, certificate: cert, privateKey: key } = fixture.daemon.pems();
   const url = new URL(eni.pathname.replace('v1', 'p11'), eni);
-  const webSocket = new WebSocket(url, P11_SUBPROTOCOL, { ca, cert, key });
+  const headers = { [P11_STREAM_HEADER]: randomBytes(32).toString('base64url') };
+  const webSocket = new WebSocket(url, P11_SUBPROTOCOL, { ca, cert, key, headers });
   webSocket.on('error', () => undefined);
   const [[upgrade]] = await Promise.all([once(webSocket, 'upgrade'), once(webSocket, 'open')]);
   return { webSocket, socket: (upgrade as { socket: Duplex }).socket };
@@ -151,7 +153,11 @@ describe('under a flood', () => {
 test('a connection is closed if it sends nothing or stops halfway, but not if it is idle', async () => {
   await start({ program: packageFile('test/support/daemon/impatient-daemon-program.cjs') });
   onTestFinished(() => fixture[Symbol.asyncDispose]());
-  const overWebSocket = (webSocket: WebSocket) => P11Client.over(createWebSocketStream(webSocket));
+  const overWebSocket = (webSocket: WebSocket) => {
+    const stream = new ResumableStream(() => undefined);
+    stream.attach(webSocket);
+    return P11Client.over(stream);
+  };
   const idle = [await fixture.connect(), await overWebSocket((await openApplication()).webSocket)];
 
   const left = new Set<string>();

@@ -43,7 +43,7 @@ test.each(['starting', 'deleting'] as const)('down does not wait for %s', async 
 });
 
 test.each([
-  ['a restart of 0.14.0', ownIdentity(), 'restarting'],
+  ['a holder that names no activity', ownIdentity(), 'restarting'],
   ['a killed start', { ...KILLED, activity: 'starting' }, undefined],
   ['its daemon', { ...KILLED, activity: 'starting', daemon: ownIdentity() }, 'starting'],
   ['its killed daemon', { ...KILLED, activity: 'starting', daemon: KILLED }, undefined],
@@ -115,7 +115,6 @@ test("a holder that has lost the lock leaves its successor's", async () => {
   using _ = await take(home, 'deleting');
   // both holders are this process, so only time tells their files apart
   utimesSync(home.lock, 1, 1);
-  expect(first.isLost).toBe(true);
   first[Symbol.dispose]();
   expect(findHolder(home)?.activity).toBe('deleting');
 });
@@ -124,8 +123,9 @@ test('a full disk does not prevent a deletion', async () => {
   vi.mocked(createLockFile).mockImplementationOnce(() => {
     throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
   });
-  using lock = await take(createHome(), 'deleting');
-  expect(lock.isLost).toBe(false);
+  const home = createHome();
+  using _ = await take(home, 'deleting');
+  expect(findHolder(home)).toBeUndefined();
 });
 
 test('a link to nowhere does not keep a command waiting', async () => {

@@ -7,7 +7,11 @@ import { DroppedResponse } from '../../src/core/faults/application-faults.js';
 import { LIMITS } from '../../src/core/limits.js';
 import { ask, certify, InProcessEni } from '../support/daemon/in-process-eni.js';
 
-const APPLICATION = { path: '/p11/us-east-1', subprotocol: 'keyspan.p11.v1' };
+const APPLICATION = {
+  path: '/p11/us-east-1',
+  subprotocol: 'keyspan.p11.v2',
+  headers: { 'keyspan-stream': 'a'.repeat(43) },
+};
 const LIST_KEYS = JSON.stringify({ id: 2, action: 'ListKeys', params: {} });
 const UNRECOGNIZED = { error: { code: 'UnrecognizedClientException' } };
 const DAY_MS = 86_400_000;

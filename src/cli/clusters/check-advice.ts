@@ -35,7 +35,7 @@ export function advise(
   const repair = addHome(sh`keyspan cluster check --repair` + formatOptions({ cluster }));
   const lines = [
     ...lostKeys.map((key) => `lost: ${nameWithBackup(key)}`),
-    ...(lostKeys.length > 0 || canProceed ? adviseOnLost(lostKeys, cluster, plan) : []),
+    ...(plan && (lostKeys.length > 0 || canProceed) ? adviseOnLost(lostKeys, cluster, plan) : []),
   ];
   if (hsms.some(({ unknown }) => unknown > 0)) {
     lines.push(
@@ -83,13 +83,11 @@ function formatPlan(plan: RecoveryPlan, cluster: string | undefined): string[] {
   return formatRemedy({ advice: text, commands });
 }
 
-/** @param plan absent from the answer of a daemon before 0.11.0 */
 export function adviseOnLost(
   lost: readonly LostKey[],
   cluster: string | undefined,
-  plan: RecoveryPlan | undefined,
+  plan: RecoveryPlan,
 ): string[] {
-  if (!plan) return [addHome(RESTART_FIRST), ...adviseOnLost(lost, cluster, inferPlan(lost))];
   const { text, commands } = adviseOnPlan(plan, { cluster });
   if (plan.step === 'copy-keys') {
     const sources = lost.some(({ folder }) => folder) ? 'backups and old tokens' : 'backups';
@@ -114,15 +112,6 @@ export function adviseOnLost(
     ...adviseGivingUp(lost, cluster),
     ...adviseOnVersions(lost, cluster),
   ];
-}
-
-const RESTART_FIRST =
-  'The daemon is from an earlier release, which does not search old tokens. ' +
-  'Before you give anything up, run `keyspan restart` and look again.';
-
-function inferPlan(lost: readonly LostKey[]): RecoveryPlan {
-  if (lost.some(({ backup }) => backup)) return { step: 'search' };
-  return { step: lost.some(({ earlierIn }) => earlierIn) ? 'revert' : 'give-up' };
 }
 
 function adviseOnVersions(lost: readonly LostKey[], cluster: string | undefined): string[] {
@@ -151,11 +140,8 @@ export function nameLostKey({ key, kind, token, kmsKeys = [], owner, label }: Lo
   return line`${key}, ${part} of the token ${token.label}`;
 }
 
-/** A daemon of an earlier release does not count the objects. */
-export function nameWholeToken({ token, objects }: LostKey): string {
-  const count = objects === undefined ? '' : ` (${objects})`;
-  return line`the token ${token?.label ?? ''} with all its objects` + count;
-}
+export const nameWholeToken = ({ token, objects = 0 }: LostKey): string =>
+  line`the token ${token?.label ?? ''} with all its objects (${objects})`;
 
 /** Whether it is material that only KMS keys with a scheduled deletion use. */
 const isPendingDeletion = ({ kmsKeys, pendingDeletion }: LostKey): boolean =>

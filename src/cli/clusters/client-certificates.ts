@@ -2,7 +2,6 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ServiceError } from '../../client/service-error.js';
 import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -33,7 +32,7 @@ interface ListOptions extends SharedOptions {
 
 export async function listCertificates(options: ListOptions): Promise<number> {
   const listed = await callOperator(findHome(options.home), 'CertificateList');
-  const { certificates, revokedPrincipals = [] } = listed;
+  const { certificates, revokedPrincipals } = listed;
   if (options.revokedPrincipals) return printRevokedPrincipals(options, revokedPrincipals);
   const rows = certificates.map((certificate) => [
     certificate.serial,
@@ -178,14 +177,7 @@ async function replaceOwnCopy(
   note(line`That was this home's own certificate, so ${home.clientCertificate} is now a new one.`);
 }
 
-async function issueReplacement(home: Home, principal: string) {
-  const issueOrdinary = () => callOperator(home, 'IssueCertificate', { principal, days: 3_650 });
-  if (!isHomesPrincipal(home, principal)) return await issueOrdinary();
-  try {
-    return await callOperator(home, 'IssueHomeCertificate', { principal });
-  } catch (error) {
-    // a daemon of 0.12.0 or earlier lacks this action
-    if (!(error instanceof ServiceError) || error.code !== 'UnknownOperationException') throw error;
-    return await issueOrdinary();
-  }
-}
+const issueReplacement = (home: Home, principal: string) =>
+  isHomesPrincipal(home, principal)
+    ? callOperator(home, 'IssueHomeCertificate', { principal })
+    : callOperator(home, 'IssueCertificate', { principal, days: 3_650 });

@@ -99,7 +99,7 @@ const requestCertificate = ({
 
 /** This goes to standard error, because scripts read the files or their names from the output. */
 function noteExpiry({ serial, notAfter }: CertificateDocument): void {
-  if (serial && notAfter) note(line`The certificate ${serial} expires at ${notAfter}.`);
+  note(line`The certificate ${serial} expires at ${notAfter}.`);
 }
 
 function parseEndpoint(text: string): string {
@@ -109,14 +109,8 @@ function parseEndpoint(text: string): string {
   return new URL(url).origin;
 }
 
-/** @param remote what other machines can reach, which a daemon without a tunnel does not report */
-export function describeMissingTunnel(remote: InstallationStatus['remote']): string {
-  if (remote === undefined) {
-    return (
-      'Warning: the running daemon is of Keyspan 0.8.0 or earlier, and lacks the tunnel that ' +
-      'KEYSPAN_CLIENT_DIR needs. Run `keyspan restart`, and issue the folder again.'
-    );
-  }
+/** @param remote what other machines can reach */
+export function describeMissingTunnel(remote: InstallationStatus['remote'] = []): string {
   const problem =
     remote.length === 0
       ? 'Only this machine can reach the installation.'

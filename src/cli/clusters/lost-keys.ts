@@ -100,7 +100,7 @@ function describeRecovery(
   );
   const left = [
     ...lost.map((key) => `still lost: ${nameWithBackup(key)}`),
-    ...(lost.length > 0 ? adviseOnLost(lost, cluster, outcome.plan) : []),
+    ...(outcome.plan && lost.length > 0 ? adviseOnLost(lost, cluster, outcome.plan) : []),
     ...damagedHsms.flatMap((hsm) => adviseRestart(hsm, cluster)),
     ...inStores.map(formatTrouble),
   ];
@@ -164,9 +164,9 @@ function listHolders(keys: readonly LostKey[]): HoldingBackup[] {
 async function noteKeptMaterial({ home, cluster }: ClusterOptions): Promise<void> {
   const check = await callLongRunning(findHome(home), 'ClusterCheck', { cluster, repair: false });
   const kept = check.lostKeys?.filter(({ kind }) => kind === 'kms-material') ?? [];
-  if (kept.length === 0) return;
+  if (kept.length === 0 || !check.plan) return;
   for (const key of kept) note(`kept ${nameWithBackup(key)}`);
-  if (check.plan?.step === 'copy-keys') {
+  if (check.plan.step === 'copy-keys') {
     const recover = addHome(sh`keyspan cluster recover-lost` + formatOptions({ cluster }));
     note(`Bring it back with: ${recover}`);
     return;

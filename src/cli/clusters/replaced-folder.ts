@@ -70,7 +70,7 @@ export async function preserveCertificate(
   return { copy };
 }
 
-/** @returns undefined if the certificate is another installation's, or the daemon cannot list it */
+/** @returns undefined if the certificate is another installation's */
 async function addToList(
   home: Home,
   certificate: X509Certificate,
@@ -78,10 +78,8 @@ async function addToList(
   try {
     return await callOperator(home, 'CertificateAdd', { certificate: certificate.toString() });
   } catch (error) {
-    if (!(error instanceof ServiceError)) throw error;
-    // a daemon of 0.9.0 cannot add to its list, and an earlier one has none
-    const list = await callOperator(home, 'CertificateList').catch(() => undefined);
-    return list?.certificates.find(({ serial }) => serial === certificate.serialNumber);
+    if (error instanceof ServiceError) return undefined;
+    throw error;
   }
 }
 

@@ -97,16 +97,13 @@ async function stopAndDelete(options: DownOptions): Promise<DownResult> {
     if (!existsSync(findHome(options.home).root)) return { ...result, left: [] };
   }
   await endHungStart(options);
-  using lock = await HomeLock.take(findHome(options.home), 'deleting', { timeoutMs });
+  using _lock = await HomeLock.take(findHome(options.home), 'deleting', { timeoutMs });
   // the previous holder may have moved the sockets
   const home = findHome(options.home);
   const outcome = await stop(home, options);
   const stopped = outcome !== 'not running';
   const isDeleted = outcome === 'stopped' || isHome(home);
-  // an ephemeral daemon up to 0.14.0 deletes the lock with its home, so another may have started
-  const { left } =
-    stopped && lock.isLost ? await stopAndDelete(options) : { left: removeHome(home) };
-  return { stopped, isDeleted, left };
+  return { stopped, isDeleted, left: removeHome(home) };
 }
 
 /** A script that cleans up after a start that hangs must not wait for that start's time limit. */

@@ -1,7 +1,5 @@
-import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
 import { refreshHealth } from '../../installation/proxy-health.js';
-import type { Home } from '../../core/home-paths.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
@@ -58,7 +56,8 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
   const { id, name, state, health, cluster, proxy = '', region, account } = store;
   const all = await fetchKeys({ ...options, region, account });
   const keys = all.filter(({ keyStore }) => keyStore === id);
-  const comparison = cluster === undefined ? {} : await compareWithCluster(home, id);
+  const comparison: StoreComparison =
+    cluster === undefined ? {} : await callLongRunning(home, 'KeyStoreCompare', { id });
   // the comparison says more about lost material
   const troubles = store.troubles?.filter(({ cause }) => cause !== 'material-lost');
   const lines = [
@@ -75,16 +74,6 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
   ];
   const shown = { ...store, repair: findRepair(store), keys, ...comparison };
   return printResult(options, shown, lines.join('\n'));
-}
-
-async function compareWithCluster(home: Home, id: string): Promise<StoreComparison> {
-  try {
-    return await callLongRunning(home, 'KeyStoreCompare', { id });
-  } catch (error) {
-    // a daemon of 0.8.0 or earlier may still be running
-    if (error instanceof ServiceError && error.code === 'UnknownOperationException') return {};
-    throw error;
-  }
 }
 
 async function begin(options: StoreOptions): Promise<[AwsSteps, KeyStoreSummary]> {

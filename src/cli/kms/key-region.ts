@@ -68,7 +68,7 @@ export async function findCiphertextRegion(
   if (named === undefined && key?.startsWith('alias/')) return undefined;
   if (findClientFolderPath(home) !== undefined) return undefined;
   const request = { ciphertext, cluster };
-  // an older daemon lacks this action, and KMS itself reports whatever else is wrong
+  // KMS itself reports whatever is wrong
   const found = await callOperator(findHome(home), 'CiphertextLocate', request).catch(() => {});
   if (!found?.regions.length || found.regions.includes(named ?? found.defaultRegion)) {
     return undefined;

@@ -37,11 +37,11 @@ export class CleanComparisons {
     return comparison;
   }
 
-  /** Undefined if one request lists all keys anyway, or if the HSM is of an older release. */
+  /** Undefined if one request lists all keys anyway. */
   async #readVersions(member: Member): Promise<string | undefined> {
     if (this.#ledger.all().size <= LIMITS.hsm_inventory_page_max) return undefined;
     const ofInventory = await readInventoryVersion(member);
     await this.#ledger.refresh();
-    return ofInventory && `${ofInventory} ${this.#ledger.changes}`;
+    return `${ofInventory} ${this.#ledger.changes}`;
   }
 }

@@ -29,7 +29,7 @@ export async function readInventory(
 }
 
 /** Reads a value that stays the same for as long as the copies on an HSM do. */
-export async function readInventoryVersion(member: Member): Promise<string | undefined> {
+export async function readInventoryVersion(member: Member): Promise<string> {
   const fields = { after: '', limit: 1, recorded: true };
   return (await member.ask('inventory', fields, deadlineIn(2 * LIMITS.request_timeout_ms))).version;
 }

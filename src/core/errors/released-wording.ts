@@ -1,5 +1,5 @@
 // The only place that recognizes Keyspan's messages by their words. It is for text that arrives
-// without a detail: from an older release, over the WebSocket or HTTP, or in a stored record.
+// without a detail: over the WebSocket or HTTP, or in a stored record.
 //
 // The patterns describe released messages, most of which are AWS's own, so they never follow a
 // change of wording. A test checks that they still match the messages that have no other way.
@@ -24,21 +24,14 @@ const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   [/^\w+Exception: .*external key/, { kind: 'proxy-failure', isUnreachable: false }],
   [/No HSM is active\. Try/, { kind: 'unusable-key', scope: 'cluster' }],
   [/^KMSInternalException: The key could not be stored on enough/, { kind: 'too-few-hsms' }],
-  [/^VaultUnavailable: the cluster's last HSM is/, toUnavailableDetail('last-hsm-leaving')],
   [/with your CloudHSM cluster/, { kind: 'unusable-key', scope: 'key-store' }],
   [/^KMSInvalidState.*cannot communicate/, { kind: 'key-store-outage' }],
   [/^KMSInvalidState.*pending deletion/, { kind: 'pending-deletion' }],
   [/^NotFoundException: Alias/, { kind: 'unknown-alias' }],
   [/^InvalidArnException: Key Aliases/, { kind: 'alias-not-allowed' }],
   [/^(?:TagException: Invalid tag|UnsupportedOperationException: $)/, { kind: 'reason-in-audit' }],
-  [/^ValidationException: Unknown permission/, { kind: 'unknown-permission' }],
-  [/^KeyspanUsage: (?:unknown|there is no) HSM/, { kind: 'unknown-hsm' }],
-  [/^KeyspanUsage: there is no cluster/, { kind: 'unknown-cluster' }],
-  [/The seed has keys, but/, { kind: 'seed-needs-cluster' }],
-  [/no cluster of its own/, { kind: 'no-default-cluster' }],
   [/^KeyspanRefused: cluster-/, { kind: 'cluster-state' }],
   [/^HsmBusy: an HSM holds at most /, { kind: 'hsm-full' }],
-  [/^HsmDataInvalid: the data or its authentication tag is wrong$/, { kind: 'undecryptable' }],
   [/KEYSPAN_TIMEOUT_FACTOR\.$/, { kind: 'timeout' }],
   [/This certificate reaches only KMS\./, { kind: 'kms-only' }],
   [/client certificate/, { kind: 'client-certificate', isWithdrawn: false }],
@@ -77,10 +70,6 @@ export function readS3Denial(message: string): Record<'action' | 'resource', str
 /** Splits the reason for a denial in an audit record before each statement or grant. */
 export const splitAtStatements = (reason: string): string[] =>
   reason.split(/(?<=\.) (?=Statement \d|Grant [\da-f]{64})/);
-
-/** Picks the warnings about policies from the answer of a daemon before 0.10.0 to a seed. */
-export const readPolicyWarnings = (warning: string): string[] =>
-  warning.split('\n').filter((text) => text.includes(' in a seed'));
 
 /** Whether a row in a drill's baseline says that the server exited. It has no other sign. */
 export const isReleasedServerExit = (reason: unknown): boolean => reason === 'The server exited.';

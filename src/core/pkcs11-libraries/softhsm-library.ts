@@ -60,7 +60,7 @@ export function removeWatchFolder(home: Home): void {
   const { runtime } = locateRuntime(home);
   const folder = dirname(softHsmSocket(home));
   rmSync(softHsmLink(home), { force: true });
-  // the link of older versions leads to the PKCS #11 socket
+  // without a link, this is the folder of the other sockets
   if (folder === runtime || !folder.endsWith(WATCH_FOLDER_SUFFIX)) return;
   tryOr(() => {
     if (lstatSync(folder).uid !== statSync(runtime).uid) return;

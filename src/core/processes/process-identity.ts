@@ -1,27 +1,20 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { tryOr } from '../fallback.js';
 import { readVariable } from './environment.js';
 
 /** Identifies a process even if its pid is reused later. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /**
-   * Linux: clock ticks since boot. Elsewhere: what `ps` printed in the writer's time zone and
-   * locale, which releases up to 0.2.0 compare. Empty if unknown.
-   */
+  /** on Linux: clock ticks since boot. Empty if it is unknown */
   readonly startedAt: string;
-  /** outside Linux: what `ps` printed in UTC and the C locale */
+  /** outside Linux: what `ps` printed in UTC and the C locale. Only this one is compared there */
   readonly startedUtc?: string;
-  /** for a file that has no `startedUtc`: when it was written, in milliseconds since 1970 */
-  readonly recordedMs?: number;
 }
 
 /** the states of a process that has exited */
 const ENDED = new Set(['Z', 'X']);
 const UTC = { TZ: 'UTC0', LC_ALL: 'C' };
-/** Start times and the times of some file systems are rounded. */
-const ROUNDING_MS = 2_000;
 
 const hasProc = (): boolean => process.platform === 'linux';
 
@@ -30,7 +23,7 @@ const hasProc = (): boolean => process.platform === 'linux';
  * parent has not collected its exit status; empty if it exists but `ps` fails.
  */
 export const startTime = (pid: number): string | undefined =>
-  hasProc() ? startTimeFromProc(pid) : startTimeFromPs(pid, UTC);
+  hasProc() ? startTimeFromProc(pid) : startTimeFromPs(pid);
 
 /** Whether a signal such as Ctrl-Z's has stopped the process. Known only on Linux. */
 export function isSuspended(pid: number): boolean {
@@ -67,10 +60,10 @@ function startTimeFromProc(pid: number): string | undefined {
   }
 }
 
-function startTimeFromPs(pid: number, variables: NodeJS.ProcessEnv = {}): string | undefined {
+function startTimeFromPs(pid: number): string | undefined {
   const fields = ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)];
   const PATH = [readVariable('PATH'), '/bin', '/usr/bin'].filter(Boolean).join(':');
-  const env = { ...process.env, ...variables, PATH };
+  const env = { ...process.env, ...UTC, PATH };
   const { status, stdout } = spawnSync('ps', fields, { encoding: 'utf8', env });
   if (status !== 0) return exists(pid) ? '' : undefined;
   const [state = '', ...began] = stdout.trim().split(/\s+/);
@@ -88,7 +81,7 @@ function exists(pid: number): boolean {
 export function identify(pid: number): ProcessIdentity {
   const started = startTime(pid) ?? '';
   if (hasProc()) return { pid, startedAt: started };
-  return { pid, startedAt: startTimeFromPs(pid) ?? '', startedUtc: started };
+  return { pid, startedAt: started, startedUtc: started };
 }
 
 export const ownIdentity = (): ProcessIdentity => identify(process.pid);
@@ -102,26 +95,9 @@ export const hasEnded = (identity: ProcessIdentity): boolean => check(identity) 
 function check(identity: ProcessIdentity): 'running' | 'ended' | 'unknown' {
   const started = startTime(identity.pid);
   if (started === undefined) return 'ended';
-  const recorded = identity.startedUtc ?? identity.startedAt;
-  if (started === '' || recorded === '') return 'unknown';
-  const isLocalTime = !hasProc() && identity.startedUtc === undefined;
-  const isSame = isLocalTime ? matchesLocalTime(identity, started) : started === recorded;
-  return isSame ? 'running' : 'ended';
-}
-
-/**
- * Compares with a start time in an unknown time zone and locale. Zones differ by multiples of 15
- * minutes, and every locale prints the seconds after the minutes. A process that reuses the pid
- * matches that by chance, but it started after the file was written.
- */
-function matchesLocalTime({ startedAt, recordedMs }: ProcessIdentity, utc: string): boolean {
-  const started = new Date(`${utc} UTC`);
-  if (recordedMs !== undefined && started.getTime() > recordedMs + ROUNDING_MS) return false;
-  const numbers = (startedAt.match(/\d+/g) ?? []).map(Number);
-  return numbers.some(
-    (minutes, at) =>
-      (minutes - started.getUTCMinutes()) % 15 === 0 && numbers[at + 1] === started.getUTCSeconds(),
-  );
+  const recorded = hasProc() ? identity.startedAt : identity.startedUtc;
+  if (started === '' || !recorded) return 'unknown';
+  return started === recorded ? 'running' : 'ended';
 }
 
 /** Reads the identity of a process from a file. */
@@ -131,9 +107,7 @@ export function readIdentity(path: string): ProcessIdentity | undefined {
     const { pid, startedAt, startedUtc } = said ?? {};
     if (!Number.isSafeInteger(pid) || typeof startedAt !== 'string') return undefined;
     const identity = { pid: pid as number, startedAt };
-    if (hasProc()) return identity;
-    if (typeof startedUtc === 'string') return { ...identity, startedUtc };
-    return { ...identity, recordedMs: statSync(path).mtimeMs };
+    return typeof startedUtc === 'string' ? { ...identity, startedUtc } : identity;
   } catch {
     return undefined;
   }

@@ -93,7 +93,7 @@ export class Completions implements AsyncDisposable {
   /**
    * Looks up a request and returns its Completion, which supplies the part to add to its commit.
    */
-  of({ principal, token, request, requestAsSent = request }: RequestIdentity): Completion {
+  of({ principal, token, request }: RequestIdentity): Completion {
     const path = KEYSPACE.completion(computeDigest(principal, token).toString('base64url'));
     const digest = computeDigest(token, request);
     const find = (): CompletedRequest | undefined => this.#find(path);
@@ -111,7 +111,6 @@ export class Completions implements AsyncDisposable {
       get result() {
         const done = find();
         if (!done || equalConstantTime(done.request, digest)) return done?.kept;
-        if (equalConstantTime(done.request, computeDigest(token, requestAsSent))) return done.kept;
         throw new KeyspanError('ValidationException', 'the token was used with another request');
       },
       part,

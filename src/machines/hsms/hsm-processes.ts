@@ -18,8 +18,7 @@ export interface ProcessStatus extends Pick<
   Supervisor,
   'state' | 'pid' | 'reason' | 'failures' | 'crashes' | 'restarts'
 > {
-  /** absent from the reports of older releases */
-  readonly lacksProgram?: boolean;
+  readonly lacksProgram: boolean;
   /** the serial number of its token */
   readonly serial: string | undefined;
 }

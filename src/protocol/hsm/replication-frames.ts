@@ -36,8 +36,8 @@ export interface ReplicationResults {
     /** the next page starts after this id */
     readonly last: string;
     readonly more: boolean;
-    /** differs after any change of the HSM's copies; older releases do not send it */
-    readonly version?: string | undefined;
+    /** differs after any change of the HSM's copies */
+    readonly version: string;
   };
   'record-prepare': AuthenticatedRecord;
   'record-apply': { readonly revision: number; readonly digest: Uint8Array };

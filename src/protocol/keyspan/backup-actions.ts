@@ -12,7 +12,7 @@ export interface BackupStatus {
   readonly account: string;
   readonly region: string;
   readonly state: string;
-  /** a cluster that restores it must have this mode; absent up to 0.6.0 */
+  /** a cluster that restores it must have this mode */
   readonly mode?: 'FIPS' | 'NON_FIPS';
   /** ISO 8601, UTC */
   readonly created: string;

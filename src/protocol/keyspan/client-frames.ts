@@ -12,16 +12,11 @@ export type Subprotocol = (typeof SUBPROTOCOLS)[number];
 
 /**
  * The subprotocol of PKCS #11 applications on other machines, at the path `/p11/<region>`. Binary
- * messages carry the byte stream of p11-kit's protocol.
+ * messages carry the byte stream of p11-kit's protocol, which outlives its connection
+ * (`resumable-stream.ts`). The first header carries the stream's id, which the client chooses and
+ * which must be unguessable. The second header says that the client is resuming a stream.
  */
-export const P11_SUBPROTOCOL = 'keyspan.p11.v1';
-
-/**
- * Like P11_SUBPROTOCOL, but with a stream that outlives its connection (`resumable-stream.ts`). The
- * first header carries the stream's id, which the client chooses and which must be unguessable. The
- * second header says that the client is resuming a stream.
- */
-export const P11_RESUMABLE_SUBPROTOCOL = 'keyspan.p11.v2';
+export const P11_SUBPROTOCOL = 'keyspan.p11.v2';
 export const P11_STREAM_HEADER = 'keyspan-stream';
 export const P11_RESUME_HEADER = 'keyspan-resume';
 export const P11_STREAM_ID = /^[\w-]{43}$/;

@@ -24,7 +24,7 @@ export const CKA_KEY_REFERENCE = 0xcb53_0001;
  */
 export const P11_CLOUDHSM_HEADER = 'keyspan-cloudhsm-client';
 
-/** The settings that 0.3.0 does not have. */
+/** A client may leave these out. */
 const DEFAULTS = {
   component: 'pkcs11',
   slot: 1,
@@ -46,12 +46,6 @@ export const cloudHsmSettings = object({
   clearKeyExtraction: orElse(flag, DEFAULTS.clearKeyExtraction),
 });
 export type CloudHsmSettings = Infer<typeof cloudHsmSettings>;
-
-/** Leaves out the defaults, because a daemon of 0.3.0 refuses settings that it does not know. */
-export const formatCloudHsmSettings = (settings: CloudHsmSettings): string =>
-  JSON.stringify(settings, (name, value: unknown) =>
-    value === (DEFAULTS as Record<string, unknown>)[name] ? undefined : value,
-  );
 
 /** Each slot has its own range of session handles, by which the bridge routes calls. */
 const SESSIONS_PER_SLOT = 2 ** 40;

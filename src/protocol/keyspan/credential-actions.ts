@@ -21,10 +21,10 @@ export interface CertificateDocument {
   readonly certificate: string;
   readonly privateKey: string;
   readonly serverCa: string;
-  /** in upper-case hex; absent up to 0.8.0 */
-  readonly serial?: string;
-  /** ISO 8601, UTC; absent up to 0.8.0 */
-  readonly notAfter?: string;
+  /** in upper-case hex */
+  readonly serial: string;
+  /** ISO 8601, UTC */
+  readonly notAfter: string;
   readonly kmsOnly?: boolean;
 }
 
@@ -105,8 +105,7 @@ export const CREDENTIAL_ACTIONS = {
     object({}),
     returns<{
       readonly certificates: readonly ClientCertificateStatus[];
-      /** absent up to 0.9.0 */
-      readonly revokedPrincipals?: readonly RevokedPrincipal[];
+      readonly revokedPrincipals: readonly RevokedPrincipal[];
     }>(),
   ),
   /** lists a certificate of this installation, so that its serial number is enough to revoke it */

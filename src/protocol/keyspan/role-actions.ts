@@ -28,7 +28,7 @@ export const ROLE_ACTIONS = {
       readonly caller: string;
       readonly accessKeyId: string;
       readonly secretAccessKey: string;
-      /** for a role: a key that needs its token, as on AWS. A daemon before 0.7.0 has none */
+      /** for a role: a key that needs its token, as on AWS */
       readonly temporary?:
         | Record<'accessKeyId' | 'secretAccessKey' | 'sessionToken', string>
         | undefined;

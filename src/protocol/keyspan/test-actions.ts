@@ -96,8 +96,6 @@ export interface Orphan {
   readonly id: number;
   readonly name: string;
   readonly steps: readonly UndoStep[];
-  /** whether the daemon refuses a restore that would undo later changes. 0.12.0 does not */
-  readonly isGuarded?: boolean;
 }
 
 export interface TestRefusal {

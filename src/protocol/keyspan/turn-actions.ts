@@ -1,4 +1,4 @@
-// How commands of several requests take turns (src/ARCHITECTURE.md). Absent up to 0.14.0.
+// How commands of several requests take turns (src/ARCHITECTURE.md).
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
 import { list, object, text, type Infer } from '../schema.js';

@@ -24,11 +24,6 @@ import {
 } from '../../installation/service-endpoints.js';
 import { leaveOtherClients } from '../../installation/other-home-variables.js';
 import { callOperator } from '../../installation/operator-client.js';
-import {
-  credentialVariables,
-  findOuterRole,
-  replaceCaller,
-} from '../../installation/role-variables.js';
 import { takeClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { INPUT_VARIABLES } from './input-files.js';
@@ -169,7 +164,7 @@ export class KitMethods {
   /** Like `close`, for a worker that may have died. Changes since its death must stay. */
   async abandon(): Promise<void> {
     if (!this.#closing && this.#tests.size > 0) {
-      // the daemon may have ended, and one of 0.12.0 or earlier has no guard
+      // the daemon may have ended
       const undone = await undoAbandoned(findHome(this.#installation.keyspan.home)).catch(() => []);
       for (const id of undone) this.#undone.add(id);
     }
@@ -221,7 +216,7 @@ export class KitMethods {
       }),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
-          ...toJavaProperties(this.#route(await replaceTemporaryKey(keyspan)), process.env),
+          ...toJavaProperties(this.#route(keyspan.env), process.env),
           ...(jce && (await findJceProperties(this.#installation.keyspan))),
         },
       })),
@@ -262,13 +257,6 @@ async function readKeyWithoutToken(
 ): Promise<Credentials> {
   const key = await callOperator(findHome(home), 'RoleKey', { principal, account });
   return { accessKeyId: key.accessKeyId, secretAccessKey: key.secretAccessKey };
-}
-
-/** The Java kits before 0.7.0 clear the property for a session token. */
-async function replaceTemporaryKey(keyspan: Keyspan): Promise<Keyspan['env']> {
-  const role = keyspan.env['AWS_SESSION_TOKEN'] && (await findOuterRole(findHome(keyspan.home)));
-  if (!role) return keyspan.env;
-  return replaceCaller(keyspan.env, credentialVariables(await readKeyWithoutToken(keyspan, role)));
 }
 
 /** A project may have the provider on its class path, and yet run a test without a cluster. */

@@ -32,7 +32,7 @@ interface RunningTest extends NewTest {
   readonly worker: ProcessIdentity;
   /** who will end it. Another worker takes over if the first one dies */
   owner: ProcessIdentity;
-  /** what that worker would have to undo. Libraries up to 0.11.0 do not say */
+  /** what that worker would have to undo, once it has claimed the installation */
   steps?: readonly UndoStep[];
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
@@ -269,7 +269,7 @@ export class RunningTests implements RestoreGuard {
       const { name, steps, claim } = test;
       if (steps) {
         test.owner = identify(heir);
-        return { id, name, steps: this.#restores.handOver(id, steps), isGuarded: true };
+        return { id, name, steps: this.#restores.handOver(id, steps) };
       }
       if (claim === 'granted') this.#abandoned = name;
       this.#forget(id);

@@ -92,5 +92,4 @@ test.each([
 test('without a tunnel, the note says what is closed and how to open it', () => {
   expect(describeMissingTunnel([])).toContain('Only this machine');
   expect(describeMissingTunnel([{ listener: 'websocket' }])).toContain('cannot reach the tunnel');
-  expect(describeMissingTunnel(undefined)).toMatch(/0\.8\.0.*keyspan restart/);
 });

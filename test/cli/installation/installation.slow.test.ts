@@ -14,7 +14,6 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
 import { inShell } from '../../support/daemon/shell.js';
-import { useFakeInstallation } from '../../support/daemon/fake-installation.js';
 import { useCommands } from '../../support/daemon/everyday.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { OperatorResults, StatusDocument } from '../../../src/protocol/keyspan/operator.js';

@@ -56,23 +56,16 @@ describe('a client on the WebSocket, which gets no detail, finds the same one', 
 });
 
 test.each([
-  ['KeyspanUsage', 'unknown HSM hsm-1', 'unknown-hsm'],
-  ['KeyspanUsage', 'there is no HSM hsm-1', 'unknown-hsm'],
-  ['KeyspanUsage', 'there is no cluster cluster-1', 'unknown-cluster'],
-  ['KeyspanRefused', 'This installation has no cluster of its own.', 'no-default-cluster'],
   ['KeyspanRefused', 'cluster-1 has no HSMs, so it accepts no clients.', 'cluster-state'],
-  ['ValidationException', 'Unknown permission kms:Fly.', 'unknown-permission'],
   ['HsmBusy', 'an HSM holds at most 2048 sessions', 'hsm-full'],
   ['HsmBusy', "the HSM's queue is full", undefined],
-  ['HsmDataInvalid', 'the data or its authentication tag is wrong', 'undecryptable'],
-  ['HsmDataInvalid', 'the data is not a private key', undefined],
-])("0.9.0's %s: %s", (code, message, kind) => {
+])('%s without a detail: %s', (code, message, kind) => {
   expect(findDetail({ code, message })?.kind).toBe(kind);
 });
 
 test('a detail wins over the words', () => {
   const detail = { kind: 'unknown-cluster' };
-  const error = new KeyspanError('KeyspanUsage', 'there is no HSM', { detail });
+  const error = new KeyspanError('KeyspanRefused', 'cluster-1 is gone', { detail });
   expect(findDetail(error)).toBe(detail);
   expect(JSON.stringify(error)).not.toContain('detail');
 });

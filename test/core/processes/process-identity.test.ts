@@ -1,6 +1,5 @@
 // @module-tag disk
-import { execFileSync } from 'node:child_process';
-import { utimesSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
@@ -50,35 +49,18 @@ describe('with ps, as on macOS', () => {
     vi.stubEnv('TZ', 'EST5');
     return path;
   }
-  const released = ({ pid, startedAt }: ProcessIdentity): object => ({ pid, startedAt });
 
   test.each(['UTC0', 'JST-9', 'NPT-5:45'])('recognizes a process recorded in %s', (zone) => {
     expect(findRunning(record(zone))).toBeDefined();
-    expect(findRunning(record(zone, released))).toBeDefined();
   });
 
-  test.each(['Sa 26 Dez $1:$2:$3 2026', '2026년 12월 26일 $1시 $2분 $3초'])(
-    'recognizes what a release wrote as %s',
-    (format) => {
-      const path = record('JST-9', ({ pid, startedAt }) => ({
-        pid,
-        startedAt: startedAt.replace(/.* (\d+):(\d+):(\d+) .*/, format),
-      }));
-      expect(findRunning(path)).toBeDefined();
-    },
-  );
-
-  test('still writes the local time that releases compare', () => {
-    vi.stubEnv('TZ', 'JST-9');
-    const printed = execFileSync('ps', ['-o', 'lstart=', '-p', String(process.pid)]).toString();
-    expect(ownIdentity().startedAt).toBe(printed.trim().replaceAll(/\s+/g, ' '));
+  test('leaves a process alone whose record has only a local time', () => {
+    const identity = readIdentity(record('JST-9', ({ pid }) => ({ pid, startedAt: '9:00:00' })));
+    expect([isRunning(identity), hasEnded(identity)]).toEqual([false, false]);
   });
 
   test('tells a process from an earlier one with the same pid', () => {
     expect(hasEnded({ ...ownIdentity(), startedUtc: 'Thu Jan 1 00:00:00 1970' })).toBe(true);
-    const path = record('UTC0', released);
-    utimesSync(path, 1_000, 1_000);
-    expect(findRunning(path)).toBeUndefined();
   });
 
   test('does not take a process for ended because ps fails', () => {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { joinParts } from '../../../src/core/commit.js';
 import { LIMITS } from '../../../src/core/limits.js';
@@ -7,7 +6,6 @@ import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { KmsFixture, newCall, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
-import { Idempotency, serializeRequest } from '../../../src/websocket/idempotency.js';
 
 const PRINCIPAL: string = ROOT.principal.arn;
 const named = (token: string, request = 'r', principal = PRINCIPAL): CompletionRequest => ({
@@ -46,19 +44,6 @@ class Fixture implements AsyncDisposable {
     await this.store[Symbol.asyncDispose]();
   }
 }
-
-test('a request that 0.8.0 has stored with its fields unsorted is still known', async () => {
-  await using scene = new Fixture();
-  await using first = await scene.daemon();
-  const content = ['us-east-1', 'CreateKey', { KeyUsage: 'ENCRYPT_DECRYPT', Description: 'd' }];
-  const stored = createHash('sha256').update(JSON.stringify(content)).digest('base64');
-  await scene.store.commit(first.of(named('t', stored)).part({ id: 'one' }));
-
-  await using second = await scene.daemon();
-  const retry = { ...named('t'), ...serializeRequest(content) };
-  const found = new Idempotency(() => 0, second).run(retry, async (done) => done?.result);
-  expect(await found).toEqual({ id: 'one' });
-});
 
 test('the next daemon knows completed requests, by caller and content', async () => {
   await using scene = new Fixture();
