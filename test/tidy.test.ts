@@ -135,8 +135,7 @@ describe('the project', () => {
     expect(code(/\bconsole\.log\b/)).toEqual([]);
     // some supported versions of Node.js lack it, so use `loadBuiltIn`
     expect(code(/\bgetBuiltinModule\b/)).toEqual([]);
-    // the client's `close` needs it in its overloads (src/client/DESIGN.md)
-    expect(code(/^(?!  close\(this: ).*(?::|<|\bas)\s*any\b/)).toEqual([]);
+    expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);
   });

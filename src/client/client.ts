@@ -40,7 +40,7 @@ import {
 import { findRenewedCertificate } from './remote/renewed-certificate.js';
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
-import { Subscriptions } from './subscriptions.js';
+import { Subscriptions, type EventListener } from './subscriptions.js';
 import { readTlsOptions } from './connection/tls-options.js';
 import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
 import {
@@ -66,9 +66,16 @@ export type * from './events.js';
 export type { ClientIdentity } from './connection/connection.js';
 export type { CredentialSource } from './connection/signed-identity.js';
 export type { Credentials } from '../protocol/aws/signing.js';
-export type * from './kms-actions.js';
+export type {
+  EncryptionContext,
+  KeyMetadata,
+  KmsAction,
+  KmsActions,
+  KmsRequest,
+  KmsResponse,
+} from './kms-actions.js';
 export type * from './hsm-session.js';
-export type { SessionCaller, SessionOptions, callDataPlane } from './hsm-login.js';
+export type { SessionCaller, SessionOptions } from './hsm-login.js';
 export { HsmSession } from './hsm-session.js';
 export { joinTokens, type HsmQuorum } from './hsm-quorum.js';
 export type * from '../protocol/hsm/session.js';
@@ -148,7 +155,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     options?: ClientOptions | EnvironmentOptions | EndpointUrls,
   ): Promise<KeyspanClient>;
   static async connect(
-    first: ClientOptions | EnvironmentOptions = {},
+    first: ClientOptions | EnvironmentOptions | EndpointUrls = {},
     second?: unknown,
   ): Promise<KeyspanClient> {
     const { options: given, urls } = readConnectArguments(first, second);
@@ -230,23 +237,15 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     events: readonly Name[],
     listener: (event: string, data: EventData<Name>) => void,
   ): Promise<AsyncDisposable> {
-    return await this.#subscriptions.add(events, listener);
+    return await this.#subscriptions.add(events, listener as EventListener);
   }
 
   /**
    * Closes the client, so that new and pending requests fail. With `drain`, the client first waits
    * until each pending request is answered or times out.
    */
-  // oxlint-disable typescript/no-explicit-any, typescript/unified-signatures
-  close(this: any, options?: { readonly drain?: boolean }): Promise<void>;
-  close(this: any, options?: undefined): Promise<void>;
-  close(this: never, ignored?: any): Promise<void>;
-  close(options?: { readonly drain?: boolean }): Promise<void>;
-  // oxlint-enable typescript/no-explicit-any, typescript/unified-signatures
-  // The overloads (see DESIGN.md) and this default let `close` be a callback. The default keeps
-  // `close.length` at 0, or else Mocha and Jest would pass a `done` callback, and wait for it.
-  async close(options: { readonly drain?: boolean } | null = null): Promise<void> {
-    if (options?.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
+  async close(options: { readonly drain?: boolean } = {}): Promise<void> {
+    if (options.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     clearInterval(this.#sweeper);

@@ -22,12 +22,8 @@ export interface ClusterEvents {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-type KnownEvents = { readonly [Name in keyof ClusterEvents]: Fields & ClusterEvents[Name] };
-
-/** Unlike a conditional type, this table lets a fake of `subscribe` pass any data to a listener. */
-interface EventsByName extends KnownEvents {
-  readonly [name: string]: Fields;
-}
 
 /** The data of the events with these names. A newer daemon may add fields. */
-export type EventData<Name extends string> = EventsByName[Name];
+export type EventData<Name extends string> = Name extends keyof ClusterEvents
+  ? Fields & ClusterEvents[Name]
+  : Fields;

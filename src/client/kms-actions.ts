@@ -28,47 +28,19 @@ export type KmsResponse<A extends KmsAction> = Flat<KmsAnswer<A>>;
 /** Name-value pairs that a ciphertext is bound to. They are not secret. */
 export type EncryptionContext = Readonly<Record<string, string>>;
 
-type Metadata = KmsResponse<'CreateKey'>['KeyMetadata'];
-export interface KeyMetadata extends Metadata {
-  readonly [member: string]: unknown;
-}
-
-/** KeySpec and KeyUsage accept any string; the service validates them. */
-export type CreateKeyRequest = Omit<KmsRequest<'CreateKey'>, 'KeySpec' | 'KeyUsage'> & {
-  readonly KeySpec?: KmsRequest<'CreateKey'>['KeySpec'] | (string & {});
-  readonly KeyUsage?: KmsRequest<'CreateKey'>['KeyUsage'] | (string & {});
-};
-export type EncryptRequest = KmsRequest<'Encrypt'>;
-export type EncryptResponse = KmsResponse<'Encrypt'>;
-export type DecryptRequest = KmsRequest<'Decrypt'>;
-export type DecryptResponse = KmsResponse<'Decrypt'>;
-export type ReEncryptRequest = KmsRequest<'ReEncrypt'>;
-export type ReEncryptResponse = KmsResponse<'ReEncrypt'>;
-export type GenerateDataKeyRequest = KmsRequest<'GenerateDataKey'>;
-export type GenerateDataKeyResponse = KmsResponse<'GenerateDataKey'>;
-export type ListRequest = KmsRequest<'ListKeys'>;
-export type ListKeysResponse = KmsResponse<'ListKeys'>;
-export type ListAliasesResponse = KmsResponse<'ListAliases'>;
-export type AliasEntry = ListAliasesResponse['Aliases'][number];
+export type KeyMetadata = KmsResponse<'CreateKey'>['KeyMetadata'];
 
 type Method<Request, Response> = object extends Request
   ? (request?: Request, options?: CallOptions) => Promise<Response>
   : (request: Request, options?: CallOptions) => Promise<Response>;
 
-/**
- * A caller may pass a number or a `Date`. Unlike `number | Date`, this type lets a fake of the
- * method treat the value as a number, because TypeScript ignores a branch of `any` there.
- */
-// oxlint-disable-next-line typescript/no-explicit-any
-type Timestamp<Given> = number | (Given & (Given extends Date ? any : number));
-
 /** `ValidTo`, the only timestamp in a request, can also be a `Date`. */
-type ImportKeyMaterial = <Given = number>(
-  request: Omit<KmsRequest<'ImportKeyMaterial'>, 'ValidTo'> & {
-    readonly ValidTo?: Timestamp<Given> | undefined;
+type ImportKeyMaterial = Method<
+  Omit<KmsRequest<'ImportKeyMaterial'>, 'ValidTo'> & {
+    readonly ValidTo?: number | Date | undefined;
   },
-  options?: CallOptions,
-) => Promise<KmsResponse<'ImportKeyMaterial'>>;
+  KmsResponse<'ImportKeyMaterial'>
+>;
 
 /** The methods of all actions, with AWS's parameters and results. */
 type Methods = {
@@ -107,10 +79,7 @@ export type KmsActions = Omit<Methods, keyof ShortForms | 'createKey'> & {
   readonly [M in keyof ShortForms]: ShortForms[M] & Methods[M];
 } & {
   /** Returns the metadata twice: under `KeyMetadata`, as AWS does, and as top-level fields. */
-  readonly createKey: (
-    request?: CreateKeyRequest,
-    options?: CallOptions,
-  ) => Promise<KeyMetadata & KmsResponse<'CreateKey'>>;
+  readonly createKey: Method<KmsRequest<'CreateKey'>, KeyMetadata & KmsResponse<'CreateKey'>>;
 };
 
 /** The client that these actions use. */

@@ -61,6 +61,8 @@ const PROGRAMS = {
     await kms.sign({ KeyId: 'alias/code' });
     await kms.createKey({ KeyUse: 'SIGN_VERIFY' });
     (await kms.generateMac({ KeyId: 'k', Message: Signature, MacAlgorithm: 'HMAC_SHA_256' })).Max;
+    await kms.createKey({ KeySpec: 'RSA' });
+    (await kms.describeKey('k')).KeyStatus;
   `,
   // the API of a cluster that a test starts
   clusters: `import { startKeyspan, type Keyspan } from 'keyspan/testing';
@@ -86,117 +88,44 @@ const PROGRAMS = {
     await client.subscribe(['hsm'], (_, { state }) => state.toFixed());
     client.on('reconnect', ({ reason }) => reason);
   `,
-  closers: `import { KeyspanClient } from 'keyspan';
-    declare const client: KeyspanClient;
-    const closers: Pick<KeyspanClient, 'close'>[] = [
-      { close: (options) => client.close(options) },
-      { close: (options) => client.close({ ...options, drain: !options?.drain }) },
-      { close: ({ drain = false } = {}) => client.close({ drain }) },
-      { close: (...args) => client.close(...args) },
-      { close: (...args: Parameters<KeyspanClient['close']>) => client.close(...args) },
-      { close: (options: { drain?: boolean } | undefined) => client.close(options) },
-    ];
-    const close = client.close.bind(client);
-    client.close = (options) => close(options);
-    process.on('SIGINT', close);
-    const onError: (error: Error) => void = close;
-    const forcible: { close(force?: boolean): Promise<void> } = client;
-    await client.close.call(client, { drain: true });
+  // the ways to close a client
+  closing: `import { KeyspanClient } from 'keyspan';
+    await using client = await KeyspanClient.connect();
+    await client.close();
+    await client.close({ drain: true });
+    process.on('SIGINT', () => client.close());
+    await client.close({ drain: 'yes' });
     await client.close({ drain: true, force: true });
   `,
-  // a shutdown that closes the client together with other things
-  resources: `import type { Dir } from 'node:fs';
-    import type { Server } from 'node:net';
-    import type { KeyspanClient } from 'keyspan';
-    declare const client: KeyspanClient, overloaded: Dir, withCallback: Server;
-    declare const pool: { close(options?: { drain?: boolean; graceMs?: number }): void };
-    [client, overloaded].map((resource) => resource.close());
-    [overloaded, client, withCallback].map((resource) => resource.close());
-    [client, withCallback].map((resource) => resource.close());
-    [client, pool].map((resource) => resource.close({ drain: true }));
-    const fake: Pick<KeyspanClient, 'close'> = { async close() { console.log(this.close); } };
-    [client, fake].map((resource) => resource.close({ drain: true }));
-  `,
-  // fakes and callbacks, which break if a method's parameter gets a wider type
-  fakes: `import type { KeyspanClient, KmsActions, KmsRequest, ServiceError } from 'keyspan';
-    declare const client: KeyspanClient, request: KmsRequest<'ImportKeyMaterial'>;
-    type Importer = Pick<KmsActions, 'importKeyMaterial'>;
-    const expiries: (number | undefined)[] = [];
-    const inferred: Importer = {
-      importKeyMaterial(given) {
-        expiries.push(given.ValidTo);
-        return client.kms.importKeyMaterial(given);
-      },
-    };
-    const annotated: Importer = {
-      importKeyMaterial: (given: typeof request) => client.kms.importKeyMaterial(given),
-    };
-    declare const recorded: Parameters<KmsActions['importKeyMaterial']>[0];
-    expiries.push(recorded.ValidTo);
+  // the only timestamp in a request
+  expiry: `import type { KeyspanClient, KmsRequest } from 'keyspan';
+    declare const { kms }: KeyspanClient, request: KmsRequest<'ImportKeyMaterial'>;
     declare const either: number | Date;
-    await client.kms.importKeyMaterial({ ...request, ValidTo: either });
-    await client.kms.importKeyMaterial({ ...request, ValidTo: 'tomorrow' });
-    const close = client.close.bind(client);
-    await Promise.resolve('done').then(close);
-    await Promise.resolve().then(close);
-    await close({ drain: true } satisfies Parameters<typeof close>[0]);
-    await close({ drain: 'yes' });
-    const closers: Pick<KeyspanClient, 'close'>[] = [
-      { close: async () => undefined },
-      { close: async (options?: { drain?: boolean }) => void options },
-    ];
-    const error: ServiceError = { name: 'ServiceError', code: 'DisabledException', message: '' };
-    type Listener = (event: string, data: Readonly<Record<string, unknown>>) => void;
-    const listeners: Listener[] = [];
-    const subscribers: Pick<KeyspanClient, 'subscribe'>[] = [
-      { subscribe: (names: readonly string[], hear: Listener) => client.subscribe(names, hear) },
-      {
-        subscribe(names, listener) {
-          listeners.push(listener);
-          listener('hsm', { state: 'KILLED' });
-          return client.subscribe(names, listener);
-        },
-      },
-    ];
-    console.log(inferred, annotated, closers, error, subscribers);
+    await kms.importKeyMaterial(request);
+    await kms.importKeyMaterial({ ...request, ValidTo: either });
+    await kms.importKeyMaterial({ ...request, ValidTo: 'tomorrow' });
   `,
-  // `connect` with URLs, as a callback, and replaced by fakes that know only its options
-  connecting: `import { KeyspanClient, type ClientOptions, type EnvironmentOptions } from 'keyspan';
-    declare const url: string, urls: readonly string[], client: KeyspanClient;
-    type Options = ClientOptions | EnvironmentOptions;
+  // `connect` with URLs, and as a callback
+  connecting: `import { KeyspanClient } from 'keyspan';
+    declare const url: string, urls: readonly string[];
     const { connect } = KeyspanClient;
     await Promise.all([connect(url), connect(urls), connect([url]), connect(new URL(url))]);
     await Promise.all([connect('wss://a'), connect(process.env['URL']), ...urls.map(connect)]);
     await Promise.resolve({ silenceMs: 1 }).then(connect);
-    const seen: (Options | undefined)[] = [];
-    const fakes: (typeof connect)[] = [
-      async (options?: Options) => (seen.push(options), client),
-      async (options) => (seen.push(options, { ca: options?.ca ?? '' }), client),
-      async (options) => connect({ ...options, silenceMs: 1 }),
-    ];
-    declare const recorded: Parameters<typeof connect>[0];
-    seen.push(recorded);
-    console.log(fakes, recorded?.endpoints?.length);
     await connect({ region: 'eu-west-1' });
     await connect(2225);
   `,
   // the shorthand calls and the named types
   forms: `import {
       decryptStream, encryptStream, KeyspanClient, ServiceError,
-      type AliasEntry, type CreateKeyRequest, type DecryptRequest, type DecryptResponse,
-      type EncryptionContext, type EncryptRequest, type EncryptResponse, type KeyMetadata,
-      type GenerateDataKeyRequest, type GenerateDataKeyResponse, type KmsActions,
-      type ListAliasesResponse, type ListKeysResponse, type ListRequest, type ReEncryptRequest,
-      type ReEncryptResponse,
+      type EncryptionContext, type KeyMetadata, type KmsActions, type KmsRequest, type KmsResponse,
     } from 'keyspan';
     declare const client: KeyspanClient;
     const { kms } = client;
-    const settings: { spec: string; usage: string } = { spec: 'RSA_2048', usage: 'SIGN_VERIFY' };
-    const wanted: CreateKeyRequest = { KeySpec: settings.spec, KeyUsage: settings.usage };
+    const wanted: KmsRequest<'CreateKey'> = { KeySpec: 'RSA_2048', KeyUsage: 'SIGN_VERIFY' };
     const made: KeyMetadata = await kms.createKey(wanted, { timeoutMs: 1000 });
     const found: KeyMetadata = await kms.describeKey(made.KeyId);
     const state: string = found.KeyState;
-    const other: unknown = found['Anything'];
     const nothing: void[] = [
       await kms.enableKey(made.KeyId), await kms.disableKey(made.KeyId),
       await kms.rotateKeyOnDemand(made.KeyId), await kms.deleteAlias('alias/a'),
@@ -205,26 +134,15 @@ const PROGRAMS = {
     ];
     const random: Uint8Array = await kms.generateRandom(8);
     const context: EncryptionContext = { a: 'b' };
-    const sealing: EncryptRequest = { KeyId: 'k', Plaintext: random, EncryptionContext: context };
-    const sealed: EncryptResponse = await kms.encrypt(sealing);
-    const opening: DecryptRequest = { CiphertextBlob: sealed.CiphertextBlob };
-    const opened: DecryptResponse = await kms.decrypt(opening);
-    const moving: ReEncryptRequest = { ...opening, DestinationKeyId: 'k' };
-    const moved: ReEncryptResponse = await kms.reEncrypt(moving);
-    const asking: GenerateDataKeyRequest = { KeyId: 'k', KeySpec: 'AES_256' };
-    const page: ListRequest = { Limit: 5 };
-    const keys: ListKeysResponse = await kms.listKeys(page);
-    const aliases: ListAliasesResponse = await kms.listAliases({ ...page, KeyId: 'k' });
-    const alias: AliasEntry | undefined = aliases.Aliases[0];
     const answer = { Plaintext: random, CiphertextBlob: random, KeyId: 'k' };
     const fake: Pick<KmsActions, 'generateDataKey' | 'decrypt'> = {
-      generateDataKey: async ({ KeyId }: { KeyId: string }): Promise<GenerateDataKeyResponse> =>
+      generateDataKey: async ({ KeyId }): Promise<KmsResponse<'GenerateDataKey'>> =>
         ({ ...answer, KeyId }),
       decrypt: async ({ CiphertextBlob }: { CiphertextBlob: Uint8Array }) =>
         ({ ...answer, Plaintext: CiphertextBlob }),
     };
     decryptStream(fake, encryptStream(fake, process.stdin, { keyId: 'k', context }));
-    console.log(state, other, nothing, opened, moved, asking, keys, alias, ServiceError);
+    console.log(state, nothing, ServiceError);
   `,
 };
 
@@ -246,14 +164,13 @@ test('a CommonJS project has types, and they are those that ES modules get', () 
 
 test('the type declarations reject incorrect code and accept correct code', () => {
   expect(errorsIn(PROGRAMS)).toEqual({
-    actions: ['12', '13', '14', '15'],
-    closers: ['17'],
+    actions: ['12', '13', '14', '15', '16', '17'],
+    closing: ['6', '7'],
     clusters: ['8', '9'],
-    connecting: ['17', '18'],
+    connecting: ['7', '8'],
     events: ['9', '10'],
-    fakes: ['18', '23'],
+    expiry: ['6'],
     forms: [],
-    resources: [],
     elsewhere: [],
   });
 });

@@ -5,8 +5,8 @@ const SHARED_MEMBERS_MIN = 4;
 const KINDS = ['function', 'class', 'type'];
 const OTHER_TYPES = `### Requests and responses
 
-These types are exported too. Those for KMS have AWS's fields. Those for \`HsmSession\` have the
-fields of [the WebSocket's requests](websocket.md#requests), except \`session\`.`;
+These types are exported too. \`KeyMetadata\` has AWS's fields. The others are for \`HsmSession\`, and
+have the fields of [the WebSocket's requests](websocket.md#requests), except \`session\`.`;
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
 
@@ -53,7 +53,7 @@ const isDocumented = ({ doc }) => doc.text !== '' || doc.tags.length > 0;
 
 /** AWS's API reference and websocket.md have the fields of these types. */
 const isListedElsewhere = ({ name, groups }) =>
-  /(?:Request|Response|Metadata|AliasEntry|Spec|Mechanism)$/.test(name) &&
+  /(?:Request|Metadata|Spec|Mechanism)$/.test(name) &&
   groups.length > 0 &&
   !groups.flat().some(isDocumented);
 

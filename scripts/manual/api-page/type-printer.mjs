@@ -4,7 +4,7 @@ import { SignatureKind, SymbolFlags } from 'typescript/sync';
 
 const WELL_KNOWN =
   'AbortSignal AsyncDisposable AsyncGenerator Date Error Name Pick Promise Readonly Record ' +
-  'String Uint8Array URL';
+  'Uint8Array URL';
 const DEPTH_MAX = 3;
 
 const declare = (name, type, { optional }) =>
@@ -51,11 +51,8 @@ export class TypePrinter {
 
   /** `(parameter: type): result` for each overload, or with another separator before the result. */
   signatures(type, separator = ': ') {
-    // overloads that declare `this` only help the compiler (src/client/DESIGN.md)
-    const isForCallers = ({ declaration }) =>
-      declaration?.resolve().parameters[0]?.name.text !== 'this';
     const overloads = this.#checker.getSignaturesOfType(type, SignatureKind.Call);
-    return overloads.filter(isForCallers).map((signature) => {
+    return overloads.map((signature) => {
       const parameters = signature.getParameters().map((symbol) => {
         const node = symbol.valueDeclaration.resolve();
         const text = this.quote(node.type) ?? this.print(this.#checker.getTypeOfSymbol(symbol));

@@ -1,4 +1,4 @@
-import type { DecryptRequest, DecryptResponse, KmsActions } from '../../client/kms-actions.js';
+import type { KmsActions, KmsRequest, KmsResponse } from '../../client/kms-actions.js';
 import { decryptStream } from '../../client/envelope/envelope.js';
 import { ServiceError } from '../../client/service-error.js';
 import { formatBase64 } from '../../core/bytes.js';
@@ -52,7 +52,9 @@ async function decrypt(options: DecryptOptions): Promise<number> {
   const settings = { context, ...(keyId !== undefined && { keyId }) };
   try {
     const bytes = await sendFile(options, (kms, content) => {
-      const located = { decrypt: (request: DecryptRequest) => decryptKey(kms, options, request) };
+      const located = {
+        decrypt: (request: KmsRequest<'Decrypt'>) => decryptKey(kms, options, request),
+      };
       return writeOutput(decryptStream(located, content, settings), output);
     });
     if (json && !isStandardOutput(output)) printJson({ output, bytes });
@@ -71,8 +73,8 @@ const REMOTE_HINT =
 async function decryptKey(
   kms: KmsActions,
   options: DecryptOptions,
-  request: DecryptRequest,
-): Promise<DecryptResponse> {
+  request: KmsRequest<'Decrypt'>,
+): Promise<KmsResponse<'Decrypt'>> {
   const region = await findCiphertextRegion(options, formatBase64(request.CiphertextBlob));
   if (region !== undefined) {
     return await withKms({ ...options, region }, (regional) => regional.decrypt(request));

@@ -3,12 +3,8 @@
 import type { FoundCluster } from '../address-lookup.js';
 import type { ClientOptions, EnvironmentOptions } from '../connect-options.js';
 
-/**
- * A `wss://` URL, or several in an array or separated by commas. `String` and `EnvironmentOptions`
- * are in this type so that a fake of `connect` can treat any argument as options.
- */
-// oxlint-disable-next-line typescript/no-wrapper-object-types
-export type EndpointUrls = (String | URL | readonly string[]) & EnvironmentOptions;
+/** A `wss://` URL, or several in an array or separated by commas. */
+export type EndpointUrls = string | URL | readonly string[];
 
 interface ConnectArguments {
   readonly options: ClientOptions | EnvironmentOptions;
@@ -38,12 +34,12 @@ const KNOWN_OPTIONS: Record<keyof ClientOptions | keyof EnvironmentOptions, true
 const WSS_URL = /^wss:\/\//i;
 
 export function readConnectArguments(
-  first: ClientOptions | EnvironmentOptions,
+  first: ClientOptions | EnvironmentOptions | EndpointUrls,
   second: unknown,
 ): ConnectArguments {
   // `map` passes a number here
   if (typeof second === 'object' && second !== null) warnAboutIgnored('its second argument');
-  if (isText(first) || Array.isArray(first)) {
+  if (isTextOrList(first)) {
     const items: unknown[] = [first].flat();
     const urls = items.every(isText) ? splitUrls(items.join()) : [];
     if (urls.length > 0 && urls.every((url) => WSS_URL.test(url))) return { options: {}, urls };
@@ -75,6 +71,8 @@ function listRedundantFields(options: object): string[] {
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string' || value instanceof URL;
+const isTextOrList = (value: unknown): value is EndpointUrls =>
+  isText(value) || Array.isArray(value);
 const splitUrls = (list: string): string[] => list.split(/[\s,]+/).filter((url) => url !== '');
 
 let hasWarned = false;

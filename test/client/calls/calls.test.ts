@@ -194,19 +194,6 @@ test("an abortSignal keeps the application's handler, and may be frozen", async 
   await client.call('ListKeys', {}, { abortSignal: Object.freeze({ aborted: false }) });
 });
 
-test.each([undefined, null, 'a result', () => undefined])(
-  'a bound close declares no parameter, and ignores the argument %s',
-  async (argument) => {
-    const { client } = await connect([ignore]);
-    const pending = client.call('ListKeys').catch(({ code }) => code);
-    const close = client.close.bind(client);
-    // Mocha and Jest wait for a callback if a hook declares a parameter
-    expect(close).toHaveLength(0);
-    await close(argument);
-    expect(await pending).toBe('KeyspanConnection');
-  },
-);
-
 test('a failover is reported, and closing is not', async () => {
   const { client, enis, endpoints } = await connect([echo, echo]);
   const events: unknown[] = [];
