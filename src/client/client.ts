@@ -271,8 +271,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
       if (error === signal?.reason) throw error;
       const thrown = toCallerError(error);
       if (request && thrown instanceof ServiceError && thrown.code === 'HsmNotLoggedIn') {
-        const { params } = invocation;
-        rememberRefusal(thrown, { request, params, usualTimeoutMs: this.#defaults.timeoutMs });
+        rememberRefusal(thrown, { request, usualTimeoutMs: this.#defaults.timeoutMs });
       }
       throw thrown;
     }

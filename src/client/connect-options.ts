@@ -91,17 +91,8 @@ export function copyConnectOptions<Options extends object>(given: Options): Opti
   const own = Object.entries(given).map(([name, value]) => [name, copyOption(name, value)]);
   const copy = Object.fromEntries(own) as Options;
   for (const name of READ_BY_NAME.filter((known) => !Object.hasOwn(copy, known)))
-    Object.defineProperty(copy, name, copyInherited(given, name));
+    Object.defineProperty(copy, name, { value: copyOption(name, Reflect.get(given, name)) });
   return copy;
-}
-
-/** A getter's exception counts only if `connect` needs that option. */
-function copyInherited(given: object, name: string): PropertyDescriptor {
-  try {
-    return { value: copyOption(name, Reflect.get(given, name)) };
-  } catch {
-    return { get: (): unknown => Reflect.get(given, name) };
-  }
 }
 
 function copyOption(name: string, value: unknown): unknown {

@@ -75,11 +75,6 @@ test('a URL without a path gets the region of the environment', async () => {
   expect(outcomes).toEqual([other, other]);
 });
 
-test('a getter that throws is harmless if its option is not needed', async () => {
-  const options = 'new (class { get home() { throw new Error("not set"); } })()';
-  expect((await connect(`connect(${options})`)).outcomes).toEqual([expect.stringMatching(/^wss:/)]);
-});
-
 test('a program exits although its credential provider never answers', async () => {
   const { outcomes } = await connect('connect({ credentials: () => new Promise(() => {}) })');
   expect(outcomes).toEqual(['']);

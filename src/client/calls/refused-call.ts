@@ -12,8 +12,6 @@ type SentRequest = Pick<Request<unknown>, 'message' | 'deadline' | 'workDeadline
 
 interface Refusal {
   readonly request: SentRequest;
-  /** the object that was encoded */
-  readonly params: object;
   /** the client's `requestTimeoutMs` */
   readonly usualTimeoutMs: number;
 }
@@ -48,15 +46,11 @@ export class RefusedCall {
   readonly #options: CallOptions;
   readonly #refusal: Refusal | undefined;
 
-  /**
-   * @param params the object that was passed to `call`. It is used again only if a fake of `call`
-   * has sent nothing, or a wrapper has sent something else, which it would then change twice.
-   */
+  /** @param params used again only if the error carries no request */
   constructor(error: unknown, params: object, options: CallOptions) {
     this.#refusal = takeRefusal(error);
     this.#options = options;
-    const refusal = this.#refusal;
-    this.params = refusal?.params === params ? readParams(refusal.request.message) : params;
+    this.params = this.#refusal ? readParams(this.#refusal.request.message) : params;
   }
 
   get #deadline(): Deadline {

@@ -5,17 +5,6 @@ import { World } from '../../support/daemon/client-methods.js';
 
 const files = makeTlsFiles();
 
-test('a wrapper of call changes a repeated request only once', async () => {
-  const world = await World.start(files);
-  const call = world.client.call.bind(world.client);
-  world.client.call = (action, params, options) =>
-    call(action, { ...params, label: `worker-${params.label}` }, options);
-  await world.enter('logging in again');
-  await world.session.find({ label: 'key' });
-  const searches = world.eni.requests.filter(({ action }) => action === 'KeyFind');
-  expect(searches.map(({ params }) => params['label'])).toEqual(['worker-key', 'worker-key']);
-});
-
 test('fake timers do not end the wait for a login', async () => {
   const world = await World.start(files, { requestTimeoutMs: 600_000 });
   await world.enter('logging in again');
