@@ -44,8 +44,6 @@ import { warnOnce } from '../terminal/warn-once.js';
 import { findDaemon, findHsmProcess } from '../home/home-processes.js';
 
 export interface EphemeralOptions extends StartOptions, ProjectOptions {
-  /** the earlier name of `cloudhsm` */
-  readonly cloudhsmClient?: boolean | undefined;
   /** @internal */
   readonly inheritance?: Inheritance;
 }
@@ -112,13 +110,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    {
-      cloudhsmClient,
-      projectSettings,
-      fromVariables = {},
-      inheritance,
-      ...given
-    }: EphemeralOptions,
+    { projectSettings, fromVariables = {}, inheritance, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -130,7 +122,6 @@ export class EphemeralInstallation implements AsyncDisposable {
       ...leavePortsToVariables(given, fromVariables),
       ...(await selectProfile(tokens, this.home, given)),
       ...(seed && { seed: seed.path }),
-      ...(cloudhsmClient && { cloudhsm: true }),
       ephemeral: true,
     };
     using lock = await this.#takeLock(options);

@@ -21,6 +21,7 @@ import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
 import { printClosingLine } from '../installation/closing-line.js';
 import { Keyspan } from './keyspan.js';
+import { refuseUnknownOptions } from './option-names.js';
 import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';
 
@@ -28,11 +29,11 @@ import { KeyspanError } from '../core/errors.js';
  * The installation's options, named like the flags of `keyspan run` but in camel case
  * (docs/reference/configuration.md). The option `faults` is on by default, whereas the flag
  * `--faults` is off by default. Options for running on several machines, such as `store` and
- * `join`, cause an error.
+ * `join`, cause an error. So does an unknown option.
  */
 export interface KeyspanOptions extends Omit<
   EphemeralOptions,
-  'seed' | 'ephemeral' | 'projectSettings' | 'origin'
+  'seed' | 'ephemeral' | 'projectSettings'
 > {
   /** the path of a seed file, or its content */
   readonly seed?: string | object;
@@ -46,8 +47,15 @@ export interface KeyspanOptions extends Omit<
  * to this installation (docs/reference/verdicts.md).
  * @throws KeyspanError if the installation cannot start. A failed start leaves nothing behind
  */
-export const startKeyspan = (options: KeyspanOptions = {}): Promise<Keyspan> =>
-  startNested(options, 'separate', readOuterCommands());
+export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
+  checkOptionNames(options);
+  return await startNested(options, 'separate', readOuterCommands());
+}
+
+/** @internal */
+export function checkOptionNames(options: KeyspanOptions): void {
+  refuseUnknownOptions(options, ['clock']);
+}
 
 /** @internal */
 export async function startNested(

@@ -1,11 +1,11 @@
 import { environmentWith } from '../installation/child.js';
 import { Keyspan } from './keyspan.js';
-import { startKeyspan, type KeyspanOptions } from './start.js';
+import { checkOptionNames, startKeyspan, type KeyspanOptions } from './start.js';
 import { startForSuite, type SuiteInstallation } from './suite-installation.js';
 import { findHome } from '../home/find-home.js';
 
 export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
-export type { SimulatedClock, SimulatedClock as CivilClock } from './simulated-clock.js';
+export type { SimulatedClock } from './simulated-clock.js';
 export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
 export type { TestToken } from './test-token.js';
@@ -40,6 +40,8 @@ let shared: Shared | undefined;
  * released it
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
+  // a repeated call does not reach `startKeyspan`
+  checkOptionNames(options);
   const mine = (shared ??= { starting: startForSuite(options), users: 0 });
   mine.users += 1;
   const leave = async (): Promise<void> => {

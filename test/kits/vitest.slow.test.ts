@@ -218,7 +218,8 @@ test.each([
     'test: { server: { deps: { inline: [/library.vitest.mjs/] } } }',
     "Keyspan's fixtures need its plugin",
   ],
-  ['plugins: [keyspan({ hsm: 2 })]', "Keyspan did not start: error: unknown option '--hsm'"],
+  ['plugins: [keyspan({ hsm: 2 })]', 'Keyspan has no option hsm.'],
+  ['plugins: [keyspan({ hsms: -1 })]', "Keyspan did not start: error: option '--hsms"],
   ['plugins: [keyspan({ seed: {} })]', "Keyspan's option seed must be a string"],
   ["plugins: [keyspan({ fips: 'false' })]", "Keyspan's option fips must be true or false"],
   [

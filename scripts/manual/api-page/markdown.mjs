@@ -5,8 +5,9 @@ const SHARED_MEMBERS_MIN = 4;
 const KINDS = ['function', 'class', 'type'];
 const OTHER_TYPES = `### Requests and responses
 
-These types are exported too. \`KeyMetadata\` has AWS's fields. The others are for \`HsmSession\`, and
-have the fields of [the WebSocket's requests](websocket.md#requests), except \`session\`.`;
+These types are exported too. \`KeyMetadata\` has AWS's fields. The others are for
+\`HsmSession\`, and have the fields of [the WebSocket's requests](websocket.md#requests), except
+\`session\`.`;
 
 const ERROR_NAME = /\b(?:(?:Keyspan|Hsm|Service)[A-Z]\w+|\w+Exception)/g;
 

@@ -24,9 +24,6 @@ export class ExportReader {
       const start = name === 'default' ? 'export default function ' : `function ${name}`;
       return { ...entry, kind: 'function', code: calls.map((call) => start + call) };
     }
-    if (name !== symbol.name) {
-      return { ...entry, doc: { text: `An older name for \`${symbol.name}\`.`, tags: [] } };
-    }
     const isClass = symbol.flags & SymbolFlags.Class;
     return { ...entry, ...(isClass ? this.#readClass(symbol) : this.#readType(symbol)) };
   }

@@ -4,6 +4,7 @@ import { packageFile } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { FLAGS, formatFlag } from '../../settings/flags.js';
+import { refuseUnknownOptions } from '../option-names.js';
 import type { KeyspanOptions } from '../start.js';
 import { ARGUMENTS, type Arguments } from './handover.js';
 
@@ -20,9 +21,7 @@ type PersistentOption =
 
 /** The options of `keyspan run`, in camel case. Paths are relative to the project's root. */
 export interface VitestOptions
-  extends
-    Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | 'cloudhsmClient' | PersistentOption>,
-    RoutingOptions {
+  extends Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | PersistentOption>, RoutingOptions {
   /** the path of a seed file */
   readonly seed?: string;
   /** always starts a new installation, instead of reusing one that is already running */
@@ -54,9 +53,10 @@ const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
 /**
  * Returns a Vitest plugin that starts Keyspan and points every test at it: `plugins: [keyspan({
  * hsms: 2 })]`.
- * @throws KeyspanError KeyspanUsage if an option has the wrong type
+ * @throws KeyspanError KeyspanUsage if an option is unknown or has the wrong type
  */
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
+  refuseUnknownOptions(options, ['separate', 'perService', 'except', 'with']);
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const words = Object.fromEntries(given.map(([name, value]) => [name, formatOption(name, value)]));
   const plugin = {
@@ -94,7 +94,7 @@ function removeKit(test: TestConfig): void {
   test.setupFiles = omit(SETUP_FILE, test.setupFiles);
 }
 
-/** The engine checks the names and the values, as it does for every kit. */
+/** The engine checks the values, as it does for every kit. */
 function formatOption(name: string, value: unknown): string[] {
   const flag = FLAGS.find(({ option }) => option === name);
   const isSwitch = flag ? flag.type.kind === 'switch' : typeof value === 'boolean';

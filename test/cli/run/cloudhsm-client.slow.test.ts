@@ -43,7 +43,7 @@ test('up --cloudhsm gives the client to env, also after a restart, and down --de
 });
 
 test('startKeyspan configures the library for its cluster and crypto-user', async () => {
-  await using keyspan = await startKeyspan({ hsms: 1, cloudhsmClient: true });
+  await using keyspan = await startKeyspan({ hsms: 1, cloudhsm: true });
   const { env } = keyspan;
   const script = `pkcs11-tool --module "$KEYSPAN_CLOUDHSM_PREFIX/lib/libcloudhsm_pkcs11.so" \
     --token-label hsm1 --login --pin "$HSM_USER:$HSM_PASSWORD" --generate-random 8`;
