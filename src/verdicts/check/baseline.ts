@@ -5,7 +5,7 @@ import {
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
-import { flag, int, list, oneOf, open, optional, text, type Infer } from '../../protocol/schema.js';
+import { int, list, oneOf, open, optional, text, type Infer } from '../../protocol/schema.js';
 import { readReport } from '../runner/report-file.js';
 import type { WholeReport } from './report.js';
 
@@ -22,8 +22,6 @@ type Entry = Infer<typeof entry>;
 const baselineFile = open({
   version: oneOf(1),
   calls: optional(int({ min: 0 })),
-  requests: optional(int({ min: 0 })),
-  coversSeeds: optional(flag),
   // as many about calls as about requests
   findings: list(entry, { max: 2 * LIMITS.p11_check_findings_max }),
   waste: optional(list(entry, { max: LIMITS.p11_check_findings_max })),
@@ -32,18 +30,12 @@ const baselineFile = open({
 export interface Baseline {
   readonly entries: readonly Entry[];
   readonly hadCalls: boolean;
-  /** false for a report of 0.5.0 or earlier, which checked only PKCS #11 calls */
-  readonly coversRequests: boolean;
-  /** false for a report of 0.6.0 or earlier */
-  readonly coversSeeds: boolean;
 }
 
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
 export function readBaseline(path: string): Baseline {
-  const report = readReport(path, baselineFile, 'check');
-  const { findings, waste = [], calls = 0, requests, coversSeeds = false } = report;
-  const entries = [...findings, ...waste];
-  return { entries, hadCalls: calls > 0, coversRequests: requests !== undefined, coversSeeds };
+  const { findings, waste = [], calls = 0 } = readReport(path, baselineFile, 'check');
+  return { entries: [...findings, ...waste], hadCalls: calls > 0 };
 }
 
 /** A `*` stands for any text. */

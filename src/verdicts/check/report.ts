@@ -20,8 +20,6 @@ export interface WholeReport
   readonly coversWaste: boolean;
   /** how many calls could not be recorded */
   readonly unseen: number;
-  /** absent from the baselines of 0.6.0 and earlier */
-  readonly coversSeeds: true;
 }
 
 /** A program that expects errors may provoke a refusal on purpose. */
@@ -59,6 +57,5 @@ export function toReport(
     denials,
     gaps,
     ...(reminders.length > 0 && { reminders }),
-    coversSeeds: true,
   };
 }

@@ -63,18 +63,12 @@ function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict):
 }
 
 /** The findings that fail nothing. */
-function listFindingSections({ accepted, uncovered, setup, notes }: Verdict): Section[] {
+function listFindingSections({ accepted, setup, notes }: Verdict): Section[] {
   const advise = ({ subject, advice }: Finding): string => `${subject}: ${advice}`;
   const uncertain = notes.filter(({ outcome }) => outcome === 'uncertain');
   const tolerated = notes.filter(({ outcome }) => outcome !== 'uncertain');
   const sections = [
     { title: 'Accepted by the baseline', findings: accepted, lines: accepted.map(countSubject) },
-    {
-      title: 'Refused by AWS, but not failing until you update the baseline with --report',
-      findings: uncovered,
-      lines: uncovered.map(advise),
-      isDetailed: true,
-    },
     {
       title: 'Token set-up, which differs on CloudHSM and never fails the check',
       findings: setup,

@@ -1,10 +1,6 @@
 // Decides which findings of a check fail a job.
 import { LIMITS } from '../../core/limits.js';
-import {
-  isAboutRequest,
-  isAboutSeed,
-  type AnyFinding as Finding,
-} from '../../protocol/keyspan/request-check.js';
+import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { count, describeFatalGaps, describeSilent } from '../analysis/record-text.js';
 import { explainMissingEvidence, type Expectations } from '../analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
@@ -18,8 +14,6 @@ export interface Verdict extends Omit<WholeReport, 'findings' | 'waste'> {
   readonly accepted: readonly Finding[];
   /** the findings about setting up a token, which every SoftHSM2 suite has */
   readonly setup: readonly Finding[];
-  /** the findings about AWS requests or seeds, if the baseline does not cover those */
-  readonly uncovered: readonly Finding[];
   /** the notes about waste that the baseline does not accept */
   readonly freshWaste: readonly WasteNote[];
   readonly acceptedWaste: readonly WasteNote[];
@@ -40,11 +34,7 @@ export function judgeRecord(record: RunRecord, demands: Demands): Verdict {
   const { baseline, failOnWaste = false, ...expected } = demands;
   const { findings, waste, ...rest } = toReport(record, expected);
   const setup = findings.filter(({ kind }) => kind === 'token');
-  const isCovered = (one: Finding): boolean =>
-    (baseline?.coversRequests !== false || !isAboutRequest(one)) &&
-    (baseline?.coversSeeds !== false || !isAboutSeed(one));
-  const uncovered = findings.filter((one) => !isCovered(one));
-  const others = findings.filter((one) => one.kind !== 'token' && isCovered(one));
+  const others = findings.filter(({ kind }) => kind !== 'token');
   const accepted = others.filter((one) => baseline && findEntry(baseline, one));
   const fresh = others.filter((one) => !accepted.includes(one));
   const acceptedWaste = waste.filter((note) => baseline && findEntry(baseline, note));
@@ -53,7 +43,6 @@ export function judgeRecord(record: RunRecord, demands: Demands): Verdict {
     fresh,
     accepted,
     setup,
-    uncovered,
     freshWaste: waste.filter((note) => !acceptedWaste.includes(note)),
     acceptedWaste,
     failOnWaste,

@@ -35,19 +35,11 @@ type SavedRow = Infer<typeof reportRow>;
 
 const reportFile = open({
   version: oneOf(1),
-  // absent in a report of 0.6.0 or earlier
-  gaps: optional(anything),
   rows: list(reportRow, { max: 16 * LIMITS.drill_sites_max }),
 });
 
-/** 0.6.0 injected no failure into these calls, so its reports say nothing about them. */
-const NEWER_SITES = /(?:En|De)capsulate|^kms:(?:GenerateDataKey|Decrypt)$/;
-
 export interface DrillBaseline {
-  /**
-   * Whether the same failure at the same call had failed in the same way, or could not be drilled
-   * by the release that wrote the baseline.
-   */
+  /** Whether the same failure at the same call had failed in the same way. */
   readonly accepts: (row: DrillRow) => boolean;
   /** Adds a warning to an accepted row that has become worse. */
   readonly addWarning: (row: DrillRow) => DrillRow;
@@ -62,18 +54,14 @@ export function readDrillBaseline(
   { mustRecover, probe }: DrillPlan = {},
 ): DrillBaseline {
   if (path === undefined) return { accepts: () => false, addWarning: (row) => row };
-  const { rows, gaps } = readReport(path, reportFile, 'drill');
-  const lacksNewerSites = gaps === undefined;
+  const { rows } = readReport(path, reportFile, 'drill');
   const demandsRecovery = Boolean(mustRecover ?? probe);
-  const accepts = (row: DrillRow): boolean => {
-    const savedRows = rows.filter((saved) => isSameSite(saved, row));
-    if (savedRows.length === 0)
-      return lacksNewerSites && NEWER_SITES.test(row.injected?.call ?? '');
-    return savedRows.some((saved) => {
+  const accepts = (row: DrillRow): boolean =>
+    rows.some((saved) => {
+      if (!isSameSite(saved, row)) return false;
       if (demandsRecovery && hasStoppedRecovering(saved, row)) return false;
       return hasFailedAlike(saved, row);
     });
-  };
   return { accepts, addWarning: (row) => compareUnreadPages(row, rows) };
 }
 

@@ -27,10 +27,10 @@ const SEED = {
   buckets: [{ name: 'abc', policy: naming('user/x', 's3:*', { Resource: 'arn:aws:s3:::abc' }) }],
 };
 
-test('a seed loads under --enforce, and its findings fail unless the baseline is older', async () => {
+test('a seed loads under --enforce, and its findings fail unless the baseline lists them', async () => {
   const report = join(temporaryDirectory(), 'report.json');
   const first = await runScript(`check --enforce --report ${report}`, SEED, ENCRYPT);
-  const { findings, coversSeeds: _, ...older } = JSON.parse(readFileSync(report, 'utf8'));
+  const { findings } = JSON.parse(readFileSync(report, 'utf8'));
   expect(findings.map(({ rule, firstCall }) => `${rule}: ${firstCall.caller}`)).toEqual([
     'template-placeholder: the policy own of role/job',
     'seeded-policy: policy/wide',
@@ -40,9 +40,8 @@ test('a seed loads under --enforce, and its findings fail unless the baseline is
   ]);
   expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining('Warning: in a seed') });
 
-  writeFileSync(report, JSON.stringify({ ...older, findings: [] }));
   const second = await runScript(`check --baseline ${report}`, SEED, ENCRYPT);
-  expect(second.stderr).toMatch(/not failing until you update the baseline[^]*role\/misspelt/);
+  expect(second.stderr).toMatch(/Accepted by the baseline[^]*role\/misspelt/);
   expect(second.code).toBe(0);
 });
 

@@ -73,11 +73,13 @@ const oldBaseline = (calls: number): string[] => [
   writeFile(JSON.stringify({ version: 1, calls, findings: [] })),
 ];
 
-test('against a baseline of 0.5.0, findings about requests are listed but do not fail', async () => {
+test('a baseline of 0.5.0 does not accept a finding about a request', async () => {
   const script = `${WRONG}; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L`;
   const { code, stderr } = await run('check', oldBaseline(3), script);
-  expect(stderr).toMatch(/calls and 1 AWS request\.[^]*update the baseline.*\n.*\n.*team\/absent/);
-  expect(code).toBe(0);
+  expect(stderr).toMatch(
+    /calls and 1 AWS request\.[^]*Refused \[key-policy-principal\][^]*team\/absent/,
+  );
+  expect(code).toBe(1);
 });
 
 test.each<[string, () => string[], object?]>([

@@ -1,8 +1,10 @@
 // Whether `keyspan check` passes a record.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { explainMissingEvidence, formatFailures } from '../../../src/verdicts/analysis/evidence.js';
-import type { Baseline } from '../../../src/verdicts/check/baseline.js';
+import { readBaseline, type Baseline } from '../../../src/verdicts/check/baseline.js';
 import {
   findObstacle,
   groupByRule,
@@ -10,6 +12,7 @@ import {
   judgeRecord,
   type Demands,
 } from '../../../src/verdicts/check/verdict.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const finding = (subject: string, changes = {}) => ({
   rule: 'mechanism',
@@ -30,8 +33,6 @@ const accepting = (subjects: string[], changes: Partial<Baseline> = {}): Demands
   baseline: {
     entries: subjects.map((subject) => ({ subject })),
     hadCalls: true,
-    coversRequests: true,
-    coversSeeds: true,
     ...changes,
   },
 });
@@ -68,26 +69,26 @@ test.each<[string, object[], Partial<Demands>, Record<string, string[]>]>([
   ['only set-up', [SET_UP], {}, { setup: ['set-up'] }],
   ['set-up and a finding', [SET_UP, A], {}, { setup: ['set-up'], fresh: ['a'] }],
   ['a request and a seed', [REQUEST, SEED], accepting([]), { fresh: ['request', 'seed'] }],
-  [
-    'a baseline without requests',
-    [REQUEST, A],
-    accepting([], { coversRequests: false }),
-    { uncovered: ['request'], fresh: ['a'] },
-  ],
-  [
-    'a baseline without seeds',
-    [SEED, REQUEST],
-    accepting([], { coversSeeds: false }),
-    { uncovered: ['seed'], fresh: ['request'] },
-  ],
 ])('with %s, only fresh findings fail the check', (_, findings, demands, expected) => {
   const verdict = judge({ calls: { findings } }, demands);
-  for (const list of ['fresh', 'accepted', 'setup', 'uncovered'] as const) {
+  for (const list of ['fresh', 'accepted', 'setup'] as const) {
     const subjects = verdict[list].map(({ subject }) => subject);
     expect(subjects, list).toEqual(expected[list] ?? []);
   }
   expect(verdict.hasBaseline).toBe('baseline' in demands);
   expect(isClean(verdict)).toBe(expected['fresh'] === undefined);
+});
+
+test.each([
+  ['0.5.0', {}],
+  ['0.6.0', { requests: 1 }],
+  ['0.15.0', { requests: 1, coversSeeds: true }],
+])('a baseline of %s accepts only the findings that it lists', (_, fields) => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  writeFileSync(path, JSON.stringify({ version: 1, calls: 1, findings: [A], ...fields }));
+  const record = { calls: { findings: [A, B] }, requests: { findings: [REQUEST, SEED] } };
+  const verdict = judge(record, { baseline: readBaseline(path) });
+  expect(verdict).toMatchObject({ accepted: [A], fresh: [B, REQUEST, SEED] });
 });
 
 const WASTEFUL = { waste: { notes: [A, B], isIncomplete: false } };

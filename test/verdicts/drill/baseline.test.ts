@@ -10,18 +10,16 @@ const row = (call: string, result: string) => ({
   result,
 });
 
-test("0.6.0's baseline accepts only the failures at calls which that release did not strike", () => {
+test.each([
+  ['0.6.0', {}],
+  ['a later release', { gaps: [] }],
+])('a baseline of %s accepts only the failures that it lists', (_, fields) => {
   const path = join(temporaryDirectory(), 'baseline.json');
+  const rows = [row('kms:Decrypt', 'passed'), row('kms:Sign', 'failed')];
+  writeFileSync(path, JSON.stringify({ version: 1, rows, ...fields }));
+  const { accepts } = readDrillBaseline(path);
   const calls = ['kms:GenerateDataKey', 'kms:Encapsulate', 'kms:Decrypt', 'kms:Sign'];
-  const listAccepted = (fields: object): string[] => {
-    writeFileSync(
-      path,
-      JSON.stringify({ version: 1, rows: [row('kms:Decrypt', 'passed')], ...fields }),
-    );
-    return calls.filter((call) => readDrillBaseline(path).accepts(row(call, 'failed')));
-  };
-  expect(listAccepted({})).toEqual(['kms:GenerateDataKey', 'kms:Encapsulate']);
-  expect(listAccepted({ gaps: [] })).toEqual([]);
+  expect(calls.filter((call) => accepts(row(call, 'failed')))).toEqual(['kms:Sign']);
 });
 
 test('a baseline does not accept a server that now exits', () => {

@@ -160,7 +160,7 @@ test('an older baseline accepts its own finding, but not this one', async () => 
   const { run } = prepare(`${SWALLOWED}
     keyspan key create --user arn:aws:iam::123456789012:role/billing`);
   const findings = [{ subject: 'a key policy names the missing role/billing' }];
-  const baseline = JSON.stringify({ version: 1, requests: 1, coversSeeds: true, findings });
+  const baseline = JSON.stringify({ version: 1, findings });
   const { output, code } = await run(`echo '${baseline}' > old; ${check('--baseline old')}`);
   expect(output).toMatch(/1 new finding [^]*\[missing-wait\][^]*Accepted by the baseline/);
   expect(code).toBe(1);
