@@ -192,10 +192,10 @@ export const GROUPS = [
     files: [
       'src/cluster/control-plane/hsm-removal.ts',
       'src/cluster/control-plane/removal-plan.ts',
-      'src/cluster/repair/scarce-keys.ts',
+      'src/cluster/repair/under-replicated-keys.ts',
     ],
     tests: [
-      'test/cluster/repair/scarce-keys.test.ts',
+      'test/cluster/repair/under-replicated-keys.test.ts',
       'test/cluster/control-plane/hsm-removal.test.ts',
     ],
   },

@@ -41,7 +41,7 @@ export class OperatorClock extends MovableClock implements AsyncDisposable {
     const realMs = this.real();
     const iso = (ms: number): string => new Date(ms).toISOString();
     const { offsetMs } = this;
-    return { civil: iso(realMs + offsetMs), real: iso(realMs), offsetMs };
+    return { simulated: iso(realMs + offsetMs), real: iso(realMs), offsetMs };
   }
 
   /**

@@ -18,7 +18,7 @@ export class SimulatedClock {
 
   /** Returns the simulated time. */
   async now(): Promise<Date> {
-    return new Date((await callOperator(this.#home, 'ClockShow')).civil);
+    return new Date((await callOperator(this.#home, 'ClockShow')).simulated);
   }
 
   /**
@@ -52,4 +52,4 @@ export class SimulatedClock {
   }
 }
 
-const toDate = ({ civil }: ClockStatus): Date => new Date(civil);
+const toDate = ({ simulated }: ClockStatus): Date => new Date(simulated);

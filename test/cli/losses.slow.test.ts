@@ -56,12 +56,12 @@ test('a move of the clock names exactly what goes, and the harmless ways keep th
     const der = Buffer.from(PublicKey as string, 'base64');
     const key = createPublicKey({ key: der, format: 'der', type: 'spki' });
     const wrapped = publicEncrypt({ key, oaepHash: 'sha256' }, randomBytes(32));
-    const { civil } = await callOperator(home, 'ClockShow');
+    const { simulated } = await callOperator(home, 'ClockShow');
     await kms('ImportKeyMaterial', {
       KeyId,
       ImportToken,
       EncryptedKeyMaterial: wrapped.toString('base64'),
-      ValidTo: Math.floor(Date.parse(civil) / 1_000) + 3_600,
+      ValidTo: Math.floor(Date.parse(simulated) / 1_000) + 3_600,
     });
     expect((await run('clock advance 2h')).said).toContain(`has expired:\n  ${Arn}\n`);
     expect((await run('clock advance 2h')).said).not.toContain(Arn);

@@ -67,9 +67,9 @@ test('a migration keeps its remaining time, and then stays finished', async () =
   await changeType(HSM2);
   await callOperator(home(), 'SnapshotRestore', { id: 'start' });
   expect(await show()).toEqual(['MODIFY_IN_PROGRESS', 'ACTIVE', HSM1]);
-  const { civil } = await advance(HOUR_MS);
+  const { simulated } = await advance(HOUR_MS);
   const { HsmTypeRollbackExpiration: expiration } = await account.cluster(cluster);
-  expect(Math.round((Number(expiration) - Date.parse(civil)) / HOUR_MS)).toBe(23);
+  expect(Math.round((Number(expiration) - Date.parse(simulated)) / HOUR_MS)).toBe(23);
   await callOperator(home(), 'SnapshotRestore', { id: 'start' });
   expect(await show()).toEqual(['ACTIVE', 'ACTIVE', HSM2]);
 

@@ -18,7 +18,7 @@ test('the simulated clock moves for all daemons together, and persists', async (
   await clock.advance(forwards(30));
   const status = await clock.advance(forwards(1));
   expect(status.offsetMs).toBe(31 * DAY_MS);
-  expect(Date.parse(status.civil) - Date.parse(status.real)).toBe(31 * DAY_MS);
+  expect(Date.parse(status.simulated) - Date.parse(status.real)).toBe(31 * DAY_MS);
   await expect.poll(() => another.offsetMs).toBe(31 * DAY_MS);
   expect(moves).toBe(2);
   await using restarted = await OperatorClock.open(store);

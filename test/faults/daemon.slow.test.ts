@@ -76,7 +76,7 @@ async function expectConsistent(): Promise<void> {
     const isWhole = now.hsms.every(({ answered }) => answered);
     return now.clean && isWhole && now.intents === 0 ? now : undefined;
   }, 'a clean check');
-  expect(check).toMatchObject({ intents: 0, buried: 0, scarce: 0, lost: 0 });
+  expect(check).toMatchObject({ intents: 0, destroyed: 0, underReplicated: 0, lost: 0 });
   const [held = 0] = check.hsms.map((hsm) => hsm.held);
   expect(check.hsms.map((hsm) => hsm.held)).toEqual([held, held, held]);
   expect(check.live).toBe(held);

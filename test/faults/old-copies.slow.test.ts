@@ -286,7 +286,7 @@ describe('an HSM that is behind', () => {
     const { cluster } = fixture;
     const state = await cluster.check(true);
     for (const id of alive) expect(await holds(id)).toBe(true);
-    expect(state).toMatchObject({ live: alive.length, lost: 0, scarce: 0, buried: 0 });
+    expect(state).toMatchObject({ live: alive.length, lost: 0, underReplicated: 0, destroyed: 0 });
     await expect(cluster.vault.encrypt(dead, input, call())).rejects.toMatchObject({
       code: expect.stringMatching(/^Vault/),
     });

@@ -115,7 +115,10 @@ describe('a token of a cluster with two HSMs', () => {
         expect(await readContents(hsm), what).toEqual(expected);
         const replacement = await fixture.cluster.membership.replace(member(1).id);
         expect(await readContents(replacement), what).toEqual(expected);
-        expect(await fixture.cluster.check(false), what).toMatchObject({ clean: true, scarce: 0 });
+        expect(await fixture.cluster.check(false), what).toMatchObject({
+          clean: true,
+          underReplicated: 0,
+        });
       }
     },
     300_000,
@@ -155,7 +158,7 @@ describe('a token of a cluster with two HSMs', () => {
       await damage();
       const { clean, hsms } = await fixture.cluster.check(false);
       expect([clean, ...hsms.map((one) => 'tokenDamage' in one)]).toEqual([false, true, false]);
-      expect(await fixture.cluster.check(true)).toMatchObject({ clean: true, scarce: 0 });
+      expect(await fixture.cluster.check(true)).toMatchObject({ clean: true, underReplicated: 0 });
       expect(await readContents(hsm)).toEqual(await readContents(member(1)));
     }
   });
@@ -264,7 +267,7 @@ describe('a token of a cluster with one HSM', () => {
     expect(await cluster.check(true)).toMatchObject({ clean: false });
     expect(hsm.supervisor.pid).toBe(pid);
     await cluster.membership.add();
-    expect(await cluster.check(true)).toMatchObject({ clean: true, live: 1, scarce: 0 });
+    expect(await cluster.check(true)).toMatchObject({ clean: true, live: 1, underReplicated: 0 });
   });
 
   test('is passed over as the source of a join when it has lost its masking keys', async () => {
@@ -273,6 +276,6 @@ describe('a token of a cluster with one HSM', () => {
     filesOfClass(member(0), CKO.SECRET_KEY).forEach((path) => rmSync(path));
     const added = await cluster.membership.add();
     expect(await userNames(added)).toEqual(await userNames(member(1)));
-    expect(await cluster.check(true)).toMatchObject({ clean: true, live: 1, scarce: 0 });
+    expect(await cluster.check(true)).toMatchObject({ clean: true, live: 1, underReplicated: 0 });
   });
 });

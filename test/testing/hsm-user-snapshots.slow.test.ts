@@ -37,7 +37,7 @@ const sign = async (session = alice): Promise<boolean> => {
 };
 const isClean = async (): Promise<void> => {
   const check = () => callOperator(findHome(keyspan.home), 'ClusterCheck', { repair: false });
-  await expect.poll(check, { timeout: 20_000 }).toMatchObject({ clean: true, buried: 0 });
+  await expect.poll(check, { timeout: 20_000 }).toMatchObject({ clean: true, destroyed: 0 });
 };
 
 beforeAll(async () => {

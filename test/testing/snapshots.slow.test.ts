@@ -69,7 +69,7 @@ const isClean = (): Promise<void> =>
     .poll(() => callOperator(findHome(keyspan.home), 'ClusterCheck', { repair: false }), {
       timeout: 20_000,
     })
-    .toMatchObject({ clean: true, intents: 0, buried: 0 });
+    .toMatchObject({ clean: true, intents: 0, destroyed: 0 });
 
 beforeAll(async () => {
   const seed = {

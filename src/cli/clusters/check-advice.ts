@@ -175,4 +175,4 @@ const differs = (hsm: HsmCheck, { lost, lostKeys }: ClusterCheck): boolean =>
   hsm.tokenDamage !== undefined;
 
 const needsRepair = (check: ClusterCheck): boolean =>
-  check.scarce + check.buried > 0 || check.hsms.some((hsm) => differs(hsm, check));
+  check.underReplicated + check.destroyed > 0 || check.hsms.some((hsm) => differs(hsm, check));

@@ -42,13 +42,13 @@ export function formatCheck(check: ClusterCheck, options: CheckOptions): string 
     hsm.answered ? String(hsm.held) : '?',
     describeProblems(hsm),
   ]);
-  const { live, intents, buried, scarce, lost, clean } = check;
+  const { live, intents, destroyed, underReplicated, lost, clean } = check;
   const checked = check.hsms.every((hsm) => hsm.answered) ? 'All HSMs' : 'The HSMs that responded';
   return [
     table(['HSM', 'STATE', 'KEYS', 'PROBLEMS'], rows),
     '',
-    `${live} live keys, ${scarce} on too few HSMs, ${lost} on no HSM that responded`,
-    `${intents} keys being created, ${buried} destroyed keys still in the ledger`,
+    `${live} live keys, ${underReplicated} on too few HSMs, ${lost} on no HSM that responded`,
+    `${intents} keys being created, ${destroyed} destroyed keys still in the ledger`,
     ...check.hsms.flatMap((hsm) =>
       hsm.unknownKeys.map((key) => line`unknown on ${hsm.id}: ${key}`),
     ),

@@ -175,8 +175,7 @@ async function checkCluster(
 ): Promise<number> {
   const params = { cluster: options.cluster, repair: options.repair ?? false };
   const check = await callLongRunning(findHome(options.home), 'ClusterCheck', params);
-  // `buried` and `scarce` are the older names, which scripts may still read
-  if (options.json) printJson({ ...check, destroyed: check.buried, underReplicated: check.scarce });
+  if (options.json) printJson(check);
   else print(formatCheck(check, options));
   return check.clean ? EXIT.ok : EXIT.failed;
 }

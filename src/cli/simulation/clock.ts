@@ -52,8 +52,7 @@ async function resetClock(options: SharedOptions & { readonly force?: boolean })
 }
 
 function show(options: SharedOptions, status: ClockStatus): number {
-  // `civil` is the older name, which scripts may still read
-  const code = printResult(options, { simulated: status.civil, ...status }, clockText(status));
+  const code = printResult(options, status, clockText(status));
   if (status.destroyed && !options.json) note(formatLosses(status.destroyed));
   if (status.postponed && !options.json) note(formatPostponed(status.postponed));
   return code;
@@ -83,8 +82,8 @@ function formatLosses({ keys, materials, backups }: ClockLosses): string {
   ].join('\n');
 }
 
-function clockText({ civil, real, offsetMs }: ClockStatus): string {
-  if (offsetMs === 0) return line`${civil}, the same as the machine's clock`;
+function clockText({ simulated, real, offsetMs }: ClockStatus): string {
+  if (offsetMs === 0) return line`${simulated}, the same as the machine's clock`;
   const where = offsetMs > 0 ? 'ahead of' : 'behind';
-  return line`${civil}, ${durationText(Math.abs(offsetMs))} ${where} the machine's clock (${real})`;
+  return line`${simulated}, ${durationText(Math.abs(offsetMs))} ${where} the machine's clock (${real})`;
 }

@@ -64,19 +64,19 @@ export function summarize(
   { ledger, members: examined }: ClusterInspection,
   needed: number,
 ): ClusterCheck {
-  const counts = { live: 0, intents: 0, buried: 0, scarce: 0, lost: 0 };
+  const counts = { live: 0, intents: 0, destroyed: 0, underReplicated: 0, lost: 0 };
   for (const [key, { state, purpose }] of ledger) {
     if (state === 'intent') counts.intents += 1;
-    else if (state !== 'live') counts.buried += 1;
+    else if (state !== 'live') counts.destroyed += 1;
     else if (purpose !== OBJECT_PURPOSE && !isPartitionPurpose(purpose)) counts.live += 1;
     if (state !== 'live') continue;
     const holders = examined.filter(({ held }) => held?.has(key));
     if (holders.length === 0) counts.lost += 1;
-    else if (countCopies(holders, examined) < needed) counts.scarce += 1;
+    else if (countCopies(holders, examined) < needed) counts.underReplicated += 1;
   }
   const hsms = examined.map((one) => hsmCheck(one));
   const clean =
-    counts.scarce + counts.lost + counts.buried === 0 &&
+    counts.underReplicated + counts.lost + counts.destroyed === 0 &&
     hsms.every((hsm) => isClean(hsm)) &&
     !examined.some(({ hasFailed }) => hasFailed);
   const lost = [...findLost(examined.map(({ differences }) => differences))];

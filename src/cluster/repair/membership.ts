@@ -22,7 +22,7 @@ import type { UserTable } from '../sessions/user-table.js';
 import type { HsmHost } from '../startup/hsm-host.js';
 import { discardLost, examineForLost, type DiscardRequest } from './lost-keys.js';
 import type { KeyCopier } from './key-copier.js';
-import { findScarceKeys } from './scarce-keys.js';
+import { findUnderReplicatedKeys } from './under-replicated-keys.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions extends ClusterState {
@@ -338,10 +338,12 @@ export class Membership {
     const holdings = await Promise.all(sound.map((other) => copier.catchUp(other)));
     const held = new Map(sound.map((other, at) => [other, holdings[at]]));
     const hsms = staying.map((other) => ({ machine: other.machine, held: held.get(other) }));
-    const scarce = findScarceKeys(keys, hsms, record().availability).filter(isLive);
-    if (scarce.length === 0) return;
+    const underReplicated = findUnderReplicatedKeys(keys, hsms, record().availability).filter(
+      isLive,
+    );
+    if (underReplicated.length === 0) return;
     const lost = await examineForLost(members(), copier);
-    const short = scarce.filter((key) => !lost.has(key)).length;
+    const short = underReplicated.filter((key) => !lost.has(key)).length;
     if (short === 0) return;
     const absent = members().flatMap(({ id, channel }) => (channel ? [] : id));
     const advice = absent.length > 0 ? `Start ${absent.join(', ')}` : 'Run keyspan cluster check';

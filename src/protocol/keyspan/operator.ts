@@ -276,7 +276,7 @@ export interface TokenSeedResult {
 /** The simulated clock, which the operator can move. */
 export interface ClockStatus {
   /** the simulated time: ISO 8601, UTC */
-  readonly civil: string;
+  readonly simulated: string;
   /** the machine's time */
   readonly real: string;
   /** how far the simulated time is ahead of the machine's, in milliseconds */

@@ -113,9 +113,9 @@ export interface ClusterCheck {
   /** creations that are neither committed nor abandoned */
   readonly intents: number;
   /** deleted keys, of which copies may remain */
-  readonly buried: number;
-  /** under-replicated keys: live keys on fewer HSMs than the key-availability rule requires */
-  readonly scarce: number;
+  readonly destroyed: number;
+  /** live keys on fewer HSMs than the key-availability rule requires */
+  readonly underReplicated: number;
   /** live keys on none of the HSMs that responded */
   readonly lost: number;
   /** the first of the keys that are lost, if there are any and every HSM responded */

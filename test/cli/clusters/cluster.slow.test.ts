@@ -120,8 +120,8 @@ describe('a damaged cluster', () => {
     clean: true,
     live: 7,
     intents: 0,
-    buried: 0,
-    scarce: 0,
+    destroyed: 0,
+    underReplicated: 0,
     lost: 0,
     hsms: [{ id: ID, state: 'ACTIVE', answered: true, held: 7, ...counts }],
   };
@@ -154,8 +154,8 @@ describe('a damaged cluster', () => {
     installation.admin = () => ({
       ...check,
       clean: false,
-      buried: 1,
-      scarce: 2,
+      destroyed: 1,
+      underReplicated: 2,
       hsms: [torn, away],
     });
     const outcome = await run('cluster', 'check', '--repair');

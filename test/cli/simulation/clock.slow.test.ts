@@ -14,10 +14,8 @@ describe('the command', () => {
       /^(\S+Z), 31d ahead of the machine's clock \((\S+Z)\)$/.exec(await text('clock show')) ?? [];
     expect(Math.round((Date.parse(simulated) - Date.parse(real)) / DAY_MS)).toBe(31);
     const shown = await json('clock show');
-    const { civil } = shown;
     expect(shown).toEqual({
-      civil,
-      simulated: civil,
+      simulated: expect.any(String),
       real: expect.any(String),
       offsetMs: 31 * DAY_MS,
     });

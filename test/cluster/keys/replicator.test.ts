@@ -36,7 +36,7 @@ test('a create succeeds if two of three HSMs were killed just before', async () 
   await create();
   await allServe();
   const check = await fixture.cluster.check(true);
-  expect(check).toMatchObject({ live: live + 1, clean: true, intents: 0, buried: 0 });
+  expect(check).toMatchObject({ live: live + 1, clean: true, intents: 0, destroyed: 0 });
 });
 
 test('a create succeeds while two of three HSMs restart', async () => {

@@ -96,8 +96,8 @@ const CHANGES: Readonly<Record<string, () => Promise<Change>>> = {
 async function waitUntilAllAgree(): Promise<void> {
   await eventually(async () => {
     await fixture.daemon.allActive();
-    const { clean, intents, buried, hsms } = await fixture.operate('ClusterCheck');
-    return (clean && intents + buried === 0 && hsms.every((hsm) => hsm.answered)) || undefined;
+    const { clean, intents, destroyed, hsms } = await fixture.operate('ClusterCheck');
+    return (clean && intents + destroyed === 0 && hsms.every((hsm) => hsm.answered)) || undefined;
   }, 'all HSMs match the ledger');
 }
 

@@ -62,8 +62,8 @@ describe('a check', () => {
       clean: true,
       live: 2,
       intents: 0,
-      buried: 0,
-      scarce: 0,
+      destroyed: 0,
+      underReplicated: 0,
       lost: 0,
       hsms: [
         { id: 'a', answered: true, held: 2, missing: 0 },
@@ -76,7 +76,7 @@ describe('a check', () => {
     const ledger = buildLedger({ [k1]: 'live', [k2]: 'live', [k3]: 'live' });
     const examined = [hsm('a', [k1, k2]), hsm('b', [k1]), away('c')];
     const check = summarize({ ledger, members: examined }, 2);
-    expect(check).toMatchObject({ clean: false, live: 3, scarce: 1, lost: 1 });
+    expect(check).toMatchObject({ clean: false, live: 3, underReplicated: 1, lost: 1 });
     expect(check.hsms[2]).toMatchObject({ id: 'c', state: 'KILLED', answered: false, held: 0 });
   });
 
@@ -89,10 +89,10 @@ describe('a check', () => {
 
   test('allows intents, but not deleted keys', () => {
     const attempt = summarize({ ledger: buildLedger({ [k1]: 'intent' }), members: [] }, 2);
-    expect(attempt).toMatchObject({ clean: true, live: 0, intents: 1, buried: 0 });
+    expect(attempt).toMatchObject({ clean: true, live: 0, intents: 1, destroyed: 0 });
     for (const state of ['abandoned', 'tombstone'] as const) {
-      const buried = summarize({ ledger: buildLedger({ [k1]: state }), members: [] }, 2);
-      expect(buried).toMatchObject({ clean: false, buried: 1 });
+      const destroyed = summarize({ ledger: buildLedger({ [k1]: state }), members: [] }, 2);
+      expect(destroyed).toMatchObject({ clean: false, destroyed: 1 });
     }
   });
 
@@ -120,7 +120,7 @@ describe('two inspections', () => {
     const examined = [hsm('a', [k1]), hsm('b', [], { missing: [k1], unknown: [k3] })];
     const inspection = { ledger, members: examined };
     const check = both(inspection, inspection);
-    expect(check).toMatchObject({ clean: false, live: 1, buried: 1, scarce: 1 });
+    expect(check).toMatchObject({ clean: false, live: 1, destroyed: 1, underReplicated: 1 });
     expect(check.hsms[1]).toMatchObject({ held: 0, missing: 1, unknown: 1 });
   });
 
@@ -138,11 +138,11 @@ describe('two inspections', () => {
     ).toMatchObject({
       clean: true,
       live: 2,
-      scarce: 0,
+      underReplicated: 0,
       lost: 0,
     });
     // an abandoned key that is still in the ledger is reported
-    expect(both(before, now)).toMatchObject({ clean: false, buried: 1 });
+    expect(both(before, now)).toMatchObject({ clean: false, destroyed: 1 });
   });
 
   test('use the second result for an HSM that did not respond the first time', () => {
@@ -163,12 +163,12 @@ test('certificates and data are checked, but not counted as keys', () => {
 
 test('copies on one machine count as one if the cluster spans several', () => {
   const ledger = buildLedger({ [k1]: 'live', [k2]: 'live' });
-  const countScarce = (...machines: string[]): number => {
+  const countUnderReplicated = (...machines: string[]): number => {
     const all = [hsm('a', [k1, k2]), hsm('b', [k1, k2]), hsm('c', [k2])];
     const members = all.map((one, at) => ({ ...one, machine: machines[at] }));
-    return summarize({ ledger, members }, 2).scarce;
+    return summarize({ ledger, members }, 2).underReplicated;
   };
-  expect(countScarce('x', 'x', 'y')).toBe(1);
-  expect(countScarce('x', 'y', 'y')).toBe(0);
-  expect(countScarce('x', 'x', 'x')).toBe(0);
+  expect(countUnderReplicated('x', 'x', 'y')).toBe(1);
+  expect(countUnderReplicated('x', 'y', 'y')).toBe(0);
+  expect(countUnderReplicated('x', 'x', 'x')).toBe(0);
 });

@@ -208,7 +208,7 @@ describe('an HSM that missed a change', () => {
     await fixture.cluster.vault.reencrypt(from, { key: other, aad: NO_AAD }, again);
     expect(again.servedBy).not.toBe(member(1).id);
     const check = await fixture.cluster.check(false);
-    expect(check).toMatchObject({ clean: false, lost: 0, scarce: 0 });
+    expect(check).toMatchObject({ clean: false, lost: 0, underReplicated: 0 });
     expect(check.hsms.map(({ superseded }) => superseded)).toEqual([0, 1, 0]);
     restoreUpdates();
     expect(await fixture.cluster.check(true)).toMatchObject({ clean: true });

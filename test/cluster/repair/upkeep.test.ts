@@ -172,7 +172,7 @@ test('a requested repair copies missing keys', async () => {
   const key = await fixture.makeKeyEverywhere();
   await loseCopy(member(2), key);
   const before = await fixture.cluster.check(false);
-  expect(before).toMatchObject({ clean: false, scarce: 0, lost: 0 });
+  expect(before).toMatchObject({ clean: false, underReplicated: 0, lost: 0 });
   expect(before.hsms.map(({ missing }) => missing)).toEqual([0, 0, 1]);
   const after = await fixture.cluster.check(true);
   expect(after).toMatchObject({ clean: true, live: before.live });
@@ -211,7 +211,7 @@ test('a deleted key is removed from every HSM and from the ledger', async () => 
     const check = await fixture.cluster.check(false);
     return check.clean ? check : undefined;
   }, 'the check is clean');
-  expect(after).toMatchObject({ buried: 0, live: live - 1 });
+  expect(after).toMatchObject({ destroyed: 0, live: live - 1 });
   expect(after.hsms.map(({ held }) => held)).toEqual([live - 1, live - 1, live - 1]);
   await expectCode(fixture.cluster.vault.encrypt(key, input, call()), 'VaultKeyMissing');
 });
@@ -221,8 +221,8 @@ test('the ledger keeps a deleted key until an absent HSM returns', async () => {
   await fixture.cluster.setIntent(member(0).id, 'stop');
   await eventually(async () => (member(0).channel ? undefined : true), 'the HSM is down');
   await fixture.store.commit(await fixture.cluster.vault.destroyKey(key));
-  expect(await fixture.cluster.check(true)).toMatchObject({ clean: false, buried: 1 });
+  expect(await fixture.cluster.check(true)).toMatchObject({ clean: false, destroyed: 1 });
   await fixture.cluster.setIntent(member(0).id, 'run');
   await fixture.clean();
-  expect(await fixture.cluster.check(false)).toMatchObject({ buried: 0 });
+  expect(await fixture.cluster.check(false)).toMatchObject({ destroyed: 0 });
 });

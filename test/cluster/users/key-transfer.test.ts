@@ -128,7 +128,7 @@ describe('a key of a related cluster', () => {
     expect(await sign(await end(relative, 'bob'), getReference(key))).toHaveLength(64);
     // repeating the copy is not an error
     expect((await replicateKey(from, to, getReference(key), newCall())).id).toBe(key.id);
-    expect(await relative.check(false)).toMatchObject({ clean: true, lost: 0, scarce: 0 });
+    expect(await relative.check(false)).toMatchObject({ clean: true, lost: 0, underReplicated: 0 });
   });
 
   test('has a reference that this cluster never allocates', async () => {

@@ -370,7 +370,7 @@ test('three machines join, and outlast failures', MANY_STEPS, async () => {
     await allActive(c, 3);
     expect(await finish()).toEqual([]);
     expect(await decrypt(c, missed)).toEqual(TEXT);
-    expect(await a.operate('ClusterCheck')).toMatchObject({ clean: true, scarce: 0 });
+    expect(await a.operate('ClusterCheck')).toMatchObject({ clean: true, underReplicated: 0 });
   });
 
   await step(

@@ -102,7 +102,7 @@ export async function waitUntilSettled(scene: FaultScene): Promise<ClusterCheck>
   await scene.daemon.allActive();
   return await eventually(async () => {
     const check = await operate(scene, 'ClusterCheck');
-    const isClean = check.clean && check.intents + check.buried === 0;
+    const isClean = check.clean && check.intents + check.destroyed === 0;
     return isClean && check.hsms.every(({ answered }) => answered) ? check : undefined;
   }, 'a clean check of all HSMs');
 }

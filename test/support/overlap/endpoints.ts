@@ -82,14 +82,17 @@ export class Endpoints {
 
   /** What the HSMs' tokens hold, compared with the ledger. */
   async describeTokens(cluster?: string): Promise<object> {
-    const { clean, live, intents, scarce, lost, hsms } = await this.operate('ClusterCheck', {
-      cluster,
-    });
+    const { clean, live, intents, underReplicated, lost, hsms } = await this.operate(
+      'ClusterCheck',
+      {
+        cluster,
+      },
+    );
     const tokens = hsms.map(({ state, missing, superseded, unknown, toDiscard }: Answer) => ({
       state,
       faults: { missing, superseded, unknown, toDiscard },
     }));
-    return { clean, live, intents, scarce, lost, tokens };
+    return { clean, live, intents, underReplicated, lost, tokens };
   }
 
   async #send(target: string, body: object, scope: object): Promise<Answer> {

@@ -149,8 +149,8 @@ describe("a crypto-user's key", () => {
     await expect(ask('KeyDelete', { session: alice, key })).rejects.toEqual(
       refused('HsmKeyNotFound'),
     );
-    const { clean, buried } = await ask('ClusterCheck', {});
-    expect({ clean, buried }).toEqual({ clean: true, buried: 0 });
+    const { clean, destroyed } = await ask('ClusterCheck', {});
+    expect({ clean, destroyed }).toEqual({ clean: true, destroyed: 0 });
   });
 
   test('keeps its changed attributes when HSMs restart, for all key types', async () => {

@@ -11,7 +11,7 @@ export interface StayingHsm extends Pick<Member, 'machine'> {
  * Selects the keys of which the remaining HSMs have too few copies.
  * @param availability how many copies the cluster requires, provided that it has that many HSMs
  */
-export function findScarceKeys(
+export function findUnderReplicatedKeys(
   keys: readonly HsmKeyId[],
   staying: readonly StayingHsm[],
   availability: number,

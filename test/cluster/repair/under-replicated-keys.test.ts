@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findScarceKeys } from '../../../src/cluster/repair/scarce-keys.js';
+import { findUnderReplicatedKeys } from '../../../src/cluster/repair/under-replicated-keys.js';
 import type { HsmKeyId } from '../../../src/core/ids.js';
 
 /** Each key is a letter. Without `keys`, the HSM is offline. */
@@ -18,7 +18,10 @@ test.each([
   ['one of two is offline', [hsm('ab'), hsm()], 2, 'ab'],
   ['one copy is enough', [hsm('a'), hsm()], 1, 'b'],
   ['both copies are on one machine', [hsm('ab', 'x'), hsm('ab', 'x'), hsm('a', 'y')], 2, 'b'],
-])('the scarce keys if, of the remaining HSMs, %s', (_, staying, availability, scarce) => {
-  const keys = ['a', 'b'] as HsmKeyId[];
-  expect(findScarceKeys(keys, staying, availability).join('')).toBe(scarce);
-});
+])(
+  'the under-replicated keys if, of the remaining HSMs, %s',
+  (_, staying, availability, underReplicated) => {
+    const keys = ['a', 'b'] as HsmKeyId[];
+    expect(findUnderReplicatedKeys(keys, staying, availability).join('')).toBe(underReplicated);
+  },
+);
