@@ -94,8 +94,6 @@ export interface RepairEvent {
 /** An operator action on the operator socket. */
 export interface OperatorEvent {
   readonly action: string;
-  /** the name that 0.6.0 gave the action, by which scripts may look for it */
-  readonly formerAction?: string | undefined;
   readonly target?: string | undefined;
   readonly code?: string | undefined;
 }

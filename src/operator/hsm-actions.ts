@@ -57,8 +57,7 @@ export function hsmHandlers(parts: HsmParts, events: Events) {
   const status = async (id: string): Promise<HsmStatus> =>
     (await findCluster(id).status()).find((hsm) => hsm.id === id) ?? unknownHsm(id);
   const report = (verb: string, { id }: { id: string }): Promise<HsmStatus> => {
-    const formerAction = verb === 'start' || verb === 'resume' ? 'hsm run' : undefined;
-    events.operatorEvent({ action: `hsm ${verb}`, formerAction, target: id });
+    events.operatorEvent({ action: `hsm ${verb}`, target: id });
     return status(id);
   };
   const setIntent = (verb: keyof typeof INTENTS) => async (hsm: { id: string }) => {

@@ -10,10 +10,9 @@ beforeAll(async () => {
 });
 afterAll(() => scene[Symbol.asyncDispose]());
 
-// 0.9.0 knew the provider's programs only as "unknown"
-test.for(['java', 'unknown'])("--program %s finds a program's habits", async (name) => {
+test("--program java finds a program's habits", async () => {
   const { home } = scene.daemon;
-  await startRecord(home, { check: 'cloudhsm', programs: [name] });
+  await startRecord(home, { check: 'cloudhsm', programs: ['java'] });
   await scene.java(['Habits', 'wasteful']);
   expect((await readCheck(home)).waste).toMatchObject([
     { rule: 'session-keys', program: 'java', advice: expect.stringContaining('destroy()') },

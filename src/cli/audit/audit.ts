@@ -30,7 +30,7 @@ const POWER_FAILURE_NOTE =
 
 const UNRESPONSIVE_NOTE = 'The daemon does not respond, so its newest lines may be missing.';
 
-const EVENT_FIELDS = ['eventName', 'event', 'action', 'formerAction'];
+const EVENT_FIELDS = ['eventName', 'event', 'action'];
 
 export function define(program: Command): void {
   const audit = program.add('audit', "the daemon's audit log");

@@ -93,14 +93,14 @@ describe('audit tail', () => {
     }
   });
 
-  test("an HSM's start is also found by the name that 0.6.0 gave it", async () => {
+  test("an HSM's start is found by the name of its command", async () => {
     const [{ id }] = await daemon.hsms();
     await quickKeyspan(['hsm', 'start', id], { home: daemon.home.root });
     await eventually(
-      async () => (await tail('--event', 'hsm run')).stdout.length || undefined,
+      async () => (await tail('--event', 'hsm start')).stdout.length || undefined,
       'found',
     );
-    expect((await tail('--event', 'hsm run')).stdout.toString()).toContain('hsm start');
+    expect((await tail('--event', 'hsm run')).stdout.toString()).toBe('');
   });
 
   test('reads only the end of the log', async () => {

@@ -19,8 +19,7 @@ final class ProgramName {
       String path = new String(commandLine, StandardCharsets.UTF_8).split("\0", 2)[0];
       String name = path.substring(path.lastIndexOf('/') + 1);
       String text = pid + " " + name.substring(0, Math.min(name.length(), NAME_MAX_CHARS));
-      // the empty second name keeps `--program unknown` working, which 0.9.0 required
-      return (text + "\0").getBytes(StandardCharsets.UTF_8);
+      return text.getBytes(StandardCharsets.UTF_8);
     } catch (IOException | SecurityException e) {
       return new byte[0];
     }
