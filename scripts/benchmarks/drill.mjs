@@ -19,11 +19,11 @@ function timed(work) {
 /** @param context `root`: a directory; `program`: the path of the CLI */
 export function drill({ root, program }) {
   const file = join(root, 'drill.json');
-  const run = (options, ...words) =>
-    execFileSync(process.execPath, [program, 'run', ...options, '--', process.execPath, ...words]);
+  const run = (keyspanWords, ...words) =>
+    execFileSync(process.execPath, [program, ...keyspanWords, '--', process.execPath, ...words]);
   const rows = Array.from({ length: ROUNDS }, () => {
-    const plain = timed(() => run([], SERVICE, '12'));
-    const whole = timed(() => run(['--drill', '--drill-report', file], SERVICE, '12'));
+    const plain = timed(() => run(['run'], SERVICE, '12'));
+    const whole = timed(() => run(['drill', '--no-softhsm', '--report', file], SERVICE, '12'));
     // the time of a row's command includes the deliberate delays
     const times = JSON.parse(readFileSync(file, 'utf8')).rows.map((row) => row.run.ms);
     const value = (whole - plain - times.reduce((sum, ms) => sum + ms)) / times.length;
@@ -31,7 +31,7 @@ export function drill({ root, program }) {
   });
   const rates = Array.from({ length: ROUNDS }, () => {
     const [reference, value] = [[], ['--faults']].map((flags) =>
-      Number(run(flags, SERVICE, '3000')),
+      Number(run(['run', ...flags], SERVICE, '3000')),
     );
     return { value, reference, ratio: value / reference };
   });

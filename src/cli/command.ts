@@ -10,21 +10,15 @@ import { STANDARD_OUTPUT } from '../terminal/file-target.js';
  */
 type Handler = (options: never, command: Command) => number | Promise<number>;
 
-/** The other spellings that were released. They work wherever the first does, but are hidden. */
-const OTHER_NAMES: Readonly<Record<string, string>> = {
-  out: 'output',
-  output: 'out',
-  cluster: 'cluster-id',
-  zone: 'az',
-  cloudhsm: 'cloudhsm-client',
-};
+/** A command that has one of these options also accepts the other, which its help leaves out. */
+const OUTPUT_OPTIONS: readonly string[] = ['out', 'output'];
 
 /** These verbs all accept `--yes`, so that nobody has to know which of them ask. */
 const DELETES = /^(?:delete|remove|wipe|clear|uninstall|untag|discard-\w+|down)$/;
 
 /** Gives `~` and an output file's `-` the same meaning in every command. */
 function expandPath(option: Option, path: string): string {
-  const isOutput = ['out', 'output'].includes(option.name());
+  const isOutput = OUTPUT_OPTIONS.includes(option.name());
   if (isOutput && path === '-' && option.flags.endsWith('<file>')) return STANDARD_OUTPUT;
   // a shell does not expand `~` in `--option=~/file`
   return expandTilde(path);
@@ -45,17 +39,19 @@ export class Command extends BaseCommand {
   }
 
   override addOption(option: Option): this {
-    const other = OTHER_NAMES[option.name()];
-    if (other !== undefined) {
-      super.addOption(new Option(`--${other}${option.required ? ' <value>' : ''}`).hideHelp());
-      const events = this as unknown as EventEmitter;
-      this.on(`option:${other}`, (value) => events.emit(`option:${option.name()}`, value));
-    }
+    if (OUTPUT_OPTIONS.includes(option.name())) this.#addOtherOutputOption(option.name());
     if (!takesPath(option)) return super.addOption(option);
     const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
     const expand = (path: string, earlier?: unknown): unknown =>
       parse(expandPath(option, path), earlier);
     return super.addOption(option.argParser(expand));
+  }
+
+  #addOtherOutputOption(name: string): void {
+    const other = name === 'out' ? 'output' : 'out';
+    super.addOption(new Option(`--${other} <value>`).hideHelp());
+    const events = this as unknown as EventEmitter;
+    this.on(`option:${other}`, (value) => events.emit(`option:${name}`, value));
   }
 
   /** Adds a subcommand that accepts `--home` and `--json`. */

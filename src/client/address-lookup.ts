@@ -51,7 +51,7 @@ export async function findCluster(
   const { address, clusterId } = options;
   const sources = { ...options, awsEndpoint: options.awsEndpoint ?? options.tunnel };
   const known = await readAddresses(sources, (all) => select(all, address, clusterId).length > 0);
-  const hsm = known && requireOneCluster(select(known, address, clusterId));
+  const hsm = known && requireOneCluster(select(known, address, clusterId), '--cluster-id');
   if (!known || !hsm) return undefined;
   const { cluster: id, region } = hsm;
   const others = select(known, undefined, id).filter((one) => one !== hsm);
@@ -92,7 +92,7 @@ function resolve(
   const address = parseEniIp(endpoint);
   if (address === undefined) return endpoint;
   if (!known || !isListed(known, address)) return clusterId === undefined ? endpoint : undefined;
-  const hsm = requireOneCluster(select(known, address, clusterId));
+  const hsm = requireOneCluster(select(known, address, clusterId), '--cluster');
   if (!hsm) return undefined;
   const url = new URL(endpoint);
   url.host = locate(hsm, known);
@@ -119,12 +119,16 @@ const select = (
     ({ eniIp, cluster }) => eniIp === (address ?? eniIp) && cluster === (clusterId ?? cluster),
   );
 
-function requireOneCluster(hsms: readonly HsmAddress[]): HsmAddress | undefined {
+/** @param option chooses the cluster: `--cluster-id` in AWS's client, `--cluster` in `keyspan` */
+function requireOneCluster(
+  hsms: readonly HsmAddress[],
+  option: '--cluster' | '--cluster-id',
+): HsmAddress | undefined {
   const clusters = [...new Set(hsms.map(({ cluster }) => cluster))];
   if (clusters.length <= 1) return hsms[0];
   const message =
     `The address ${hsms[0]?.eniIp} is ambiguous, because it is in use in ` +
-    `${clusters.join(' and ')}. Choose one with --cluster-id (clusterId in the client library).`;
+    `${clusters.join(' and ')}. Choose one with ${option} (clusterId in the client library).`;
   throw new KeyspanError('KeyspanUsage', message);
 }
 

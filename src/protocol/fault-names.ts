@@ -11,10 +11,9 @@ export function nameForFaults(operation: string, fields: unknown): string {
   return `${hasNamedMechanism(fields) ? 'key' : 'p11'}-${operation}`;
 }
 
-/** Scripts may name `find` and `destroy`, although no daemon has ever sent them. */
 const FAULT_OPERATIONS: readonly string[] = [
   ...Object.keys(HSM_OPERATIONS).filter((name) => name !== 'sign' && name !== 'verify'),
-  ...'key-sign key-verify p11-sign p11-verify reencrypt-any find destroy'.split(' '),
+  ...'key-sign key-verify p11-sign p11-verify reencrypt-any'.split(' '),
 ];
 
 /** The steps of the daemon's work after which faults can be injected. */

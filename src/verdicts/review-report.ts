@@ -242,7 +242,7 @@ interface ReportOptions {
   readonly all?: boolean | undefined;
   /** print every step of every finding, and none of the runbook's stages */
   readonly steps?: boolean | undefined;
-  /** give every finding its lines `Seen:` and `Why:`, which scripts may search for */
+  /** give every finding its lines `Seen:` and `Why:`, because a log's reader cannot ask for more */
   readonly isPiped?: boolean | undefined;
   /** the installation that has the cluster; absent for the review of a folder */
   readonly home?: string | undefined;

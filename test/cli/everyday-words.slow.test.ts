@@ -70,15 +70,15 @@ test('a seed with keys and no cluster gets a hint that can be followed', () => {
   expect(shown).toContain('without --no-cluster');
 });
 
-test('start -d and stop work like up --detach and down', async () => {
+test('up -d works like up --detach', async () => {
   const daemon = DaemonFixture.ofTest();
   const run = async (line: string) =>
     (await keyspan(line.split(' '), { home: daemon.home.root })).code;
   try {
-    expect([await run('start -d --no-cluster --port 0'), await run('up -d')]).toEqual([0, 0]);
+    expect([await run('up -d --no-cluster --port 0'), await run('up -d')]).toEqual([0, 0]);
     const { stdout, stderr } = await quickKeyspan(['cluster', 'list'], { home: daemon.home.root });
     expect(stdout.toString() + stderr).toMatch(/^There are no clusters yet. Create one with:/);
   } finally {
-    expect([await run('stop'), await run('status')]).toEqual([0, 3]);
+    expect([await run('down'), await run('status')]).toEqual([0, 3]);
   }
 });

@@ -48,7 +48,7 @@ test.each([
   ['policy explain --action ReEn', ['ReEncryptFrom', 'ReEncryptTo']],
   ['key create --usage s', ['sign']],
   ['key create --spec RSA_4', ['RSA_4096']],
-  ['start --det', ['--detach']],
+  ['up --det', ['--detach']],
 ])('completion of `%s` offers %j', async (line, words) => {
   expect((await piped(`complete -- ${line}`)).match(/^\S+/gm)).toEqual(words);
 });
@@ -59,8 +59,8 @@ test('version prints the version', async () => {
   expect(fields).toMatchObject({ version: readVersion(), kind: 'clone' });
 });
 
-test('the manual page has the key commands and the other names of commands', async () => {
-  expect(await piped('man')).toMatch(/Also: keyspan start\n[^]*\.SS keyspan key rotate <key>/);
+test('the manual page has the key commands', async () => {
+  expect(await piped('man')).toContain('.SS keyspan key rotate <key>');
 });
 
 test.each([

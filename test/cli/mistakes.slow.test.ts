@@ -112,7 +112,7 @@ test('an empty seed gets a warning', async () => {
 
 test('a report that cannot be written is refused before the command runs', async () => {
   const witness = join(home, 'ran');
-  const { stderr } = await run(`run --check cloudhsm --check-report /proc/report touch ${witness}`);
+  const { stderr } = await run(`check --report /proc/report touch ${witness}`);
   expect(stderr).toContain('/proc/report cannot be written');
   expect(existsSync(witness)).toBe(false);
 });

@@ -125,13 +125,13 @@ test('an address is used once per VPC, and is ambiguous between VPCs', async () 
   );
   const { ClusterId: clusterId } = await account.create({ SubnetIds: ['subnet-0123abcd'] });
   await account.createHsm(clusterId, { IpAddress: PRIVATE });
-  await expect(resolveEndpoints([ENDPOINT], { home })).rejects.toThrow(/ambiguous.*--cluster-id/);
+  await expect(resolveEndpoints([ENDPOINT], { home })).rejects.toThrow(/ambiguous.*--cluster /);
   const [theirs] = await resolveEndpoints([ENDPOINT], { home, clusterId });
   const [ours] = await resolveEndpoints([ENDPOINT], { home, clusterId: cluster });
   expect([theirs, ours]).toEqual([LISTENING, LISTENING]);
   expect(theirs).not.toBe(ours);
-  expect(stdio().stderr).toMatch(/ambiguous.*--cluster-id/);
-  expect(stdio('--cluster-id', cluster)).toMatchObject({ status: 0, stderr: '' });
+  expect(stdio().stderr).toMatch(/ambiguous.*--cluster /);
+  expect(stdio('--cluster', cluster)).toMatchObject({ status: 0, stderr: '' });
   await account.deleteHsm(clusterId, { EniIp: PRIVATE });
   await account.active(clusterId, 0);
 });

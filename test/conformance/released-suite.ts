@@ -254,8 +254,8 @@ export async function expectBaselineKept(release: string): Promise<void> {
   const baseline = join(VECTORS, `home-${release}/baseline.json`);
   const suite = join(VECTORS, 'home-0.4.0/suite.sh');
   const report = join(temporaryDirectory(), 'report.json');
-  const check = ['--check=cloudhsm', `--check-baseline=${baseline}`, `--check-report=${report}`];
-  const words = ['run', '--hsms=1', '--softhsm', ...check, '--', 'bash', suite];
+  const files = [`--baseline=${baseline}`, `--report=${report}`];
+  const words = ['check', '--hsms=1', '--softhsm', ...files, '--', 'bash', suite];
   const { code, stderr } = await keyspan(words);
   expect(code, stderr).toBe(0);
   const readSubjects = (path: string): string[] =>

@@ -86,7 +86,7 @@ test('commands take a second cluster through its life', WITH_AWS, async () => {
   });
 
   await step('hsm add, list and the verbs reach it, and name HSMs by zone', async () => {
-    expect(await failure(`hsm add --cluster ${id} --az eu-west-1f`)).toContain('has no subnet');
+    expect(await failure(`hsm add --cluster ${id} --zone eu-west-1f`)).toContain('has no subnet');
     const added = await json(`hsm add --cluster ${id}`);
     expect(added).toMatchObject({ az: 'eu-west-1b', state: 'ACTIVE' });
     expect(await hsms()).toMatchObject([{ az: 'eu-west-1a' }, { id: added.id }]);
@@ -103,7 +103,7 @@ test('commands take a second cluster through its life', WITH_AWS, async () => {
   });
 
   await step('a zone with two HSMs names neither', async () => {
-    await text('hsm add --az us-east-1a');
+    await text('hsm add --zone us-east-1a');
     expect(await failure('hsm wipe a')).toMatch(/^KeyspanUsage: "a" matches several HSMs: hsm-/);
   });
 

@@ -116,10 +116,10 @@ test('a client whose Node.js has moved says to install it again', async () => {
 });
 
 test('a drill advises in the terms of Java', async () => {
-  using directory = new RunDirectory();
+  using directory = new RunDirectory('drill');
   const java = ['java', '-cp', scene.path('classes'), 'OtherLoader', scene.jar];
   const { stdout } = await directory.run(
-    ['--cloudhsm-client', '--drill=cloudhsm-throttles', '--', ...java],
+    ['--cloudhsm', '--only=cloudhsm-throttles', '--', ...java],
     { JAVA_TOOL_OPTIONS: QUICK_START },
   );
   expect(stdout).toContain('Fix:  After an InternalException');

@@ -101,7 +101,7 @@ describe('an archive from Debian 12', { timeout: 180_000 }, () => {
       keyspan decrypt letter
       keyspan down
       unset KEYSPAN_HOME
-      keyspan run --hsms 2 --cloudhsm-client -- sh -ec '${clients}'
+      keyspan run --hsms 2 --cloudhsm -- sh -ec '${clients}'
       export SOFTHSM2_CONF=$PWD/softhsm2.conf
       echo "directories.tokendir = $PWD" > "$SOFTHSM2_CONF"
       keyspan run --hsms 1 --softhsm -- sh -ec '${softHsm}'`;

@@ -193,7 +193,7 @@ describe('on a minimal system', { timeout: RUN_MS }, () => {
       pkcs11-tool --module "$prefix/lib/libcloudhsm_pkcs11.so" --list-slots
       echo "$prefix"/java/*.jar "$prefix"/lib/*openssl_*.so`;
     const variables = ['NODE_OPTIONS=--require=/tests/setup.js', 'app.profile=a b'];
-    const run = ['keyspan', 'run', '--hsms', '1', '--cloudhsm-client', '--'];
+    const run = ['keyspan', 'run', '--hsms', '1', '--cloudhsm', '--'];
     const output = await runMinimal(['env', ...variables, ...run, 'sh', '-ec', script]);
     const [seen = '', rest] = output.split('no node\n');
     expect(seen.split('\0').toSorted()).toEqual(['', ...variables]);

@@ -59,7 +59,7 @@ test.each(Object.entries(RUNS))('%s prints the lines that are promised', async (
 });
 
 test('a check that fails nothing still repeats its findings in a pipe', async () => {
-  const { code, stderr } = await judge('run --check cloudhsm --token app:1234', SMALL_KEY);
+  const { code, stderr } = await judge('check --no-fail --token app:1234', SMALL_KEY);
   expect(code).toBe(0);
   expect(stderr).toContain('\nRefused: CKA_MODULUS_BITS is 1024 (1 time) [key-size]\n');
 });

@@ -41,7 +41,7 @@ function follow(at: Position, word: string): Position {
     const named = command.options.find(({ long, short }) => word === long || word === short);
     return { ...at, option: named?.required ? named : undefined };
   }
-  const inner = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
+  const inner = command.commands.find((one) => one.name() === word);
   return inner ? { ...at, command: inner, given: 0 } : { ...at, given: given + 1 };
 }
 

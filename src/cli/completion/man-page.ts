@@ -33,7 +33,6 @@ function formatSections(command: Command, path: readonly string[]): string[] {
   return [
     `.SS ${text([...words, ...all.map(placeholder)].join(' '))}`,
     capitalized(command.description()),
-    ...command.aliases().flatMap((alias) => ['.br', text(`Also: ${[...path, alias].join(' ')}`)]),
     ...all.flatMap((one) => entry(placeholder(one), one.description)),
     ...formatOptions(command),
   ];

@@ -19,7 +19,7 @@ export const listCommands = (group: Command): Command[] =>
     .filter((command) => command.name() !== 'help');
 
 const findChild = (group: Command, name: string): Command | undefined =>
-  listCommands(group).find((one) => [one.name(), ...one.aliases()].includes(name));
+  listCommands(group).find((one) => one.name() === name);
 
 /** Follows words to a command. Those after the command's name are its arguments. */
 export function findCommand(from: Command, words: readonly string[]): Command | undefined {
@@ -111,7 +111,7 @@ const sortLetters = (word: string): string => word.split('').sort().join('');
 function findTypo(group: Command, word: string): Command | undefined {
   const isClose = (name: string): boolean =>
     name.startsWith(word) || (name[0] === word[0] && Math.abs(name.length - word.length) <= 1);
-  const names = listCommands(group).flatMap((one) => [one.name(), ...one.aliases()]);
+  const names = listCommands(group).map((command) => command.name());
   const swapped = names.find((name) => sortLetters(name) === sortLetters(word));
   const name = swapped ?? findSimilarName(word, names.filter(isClose));
   return name === undefined ? undefined : findChild(group, name);

@@ -28,7 +28,6 @@ export interface DownOptions extends StopOptions {
 export function define(program: Command): void {
   program
     .add('down', 'stop the installation')
-    .alias('stop')
     .option('--delete', 'also delete the home directory, including every key')
     .asksFirst()
     .option(

@@ -82,7 +82,6 @@ interface Stages {
 export function define(program: Command): void {
   const command = program
     .add('up', 'start the installation, or print its status if it is already running')
-    .alias('start')
     .option('-d, --detach', 'run in the background; return once the installation is ready')
     .option('--backup-file <file>', 'with --recover: also use this exported backup')
     .option('--passphrase-file <file>', 'file whose first line is the passphrase of --backup-file');

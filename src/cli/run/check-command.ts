@@ -1,4 +1,3 @@
-import { Option } from 'commander';
 import type { Command } from '../command.js';
 import type { ExitStatus } from '../../installation/child.js';
 import { runCheck } from '../../verdicts/check/check.js';
@@ -14,7 +13,7 @@ import {
 
 interface Options extends RunOptions {
   readonly fips?: boolean;
-  readonly fail?: boolean;
+  readonly fail: boolean;
   readonly program?: readonly string[];
   readonly all?: boolean;
   readonly report?: string;
@@ -39,13 +38,12 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')
     .addOption(failOnWasteOption())
     .addOption(expectErrorsOption())
-    .addOption(new Option('--fail').hideHelp())
     .option('--no-fail', "exit with the command's code, even if there are findings");
   handleRun(withWatchingOptions(command, ['junit', 'expect-errors', 'all']), check);
 }
 
 async function check(options: Options, command: Words): Promise<ExitStatus> {
-  const { fips, fail: fails = true, program: programs, ...others } = options;
+  const { fips, fail: fails, program: programs, ...others } = options;
   const { all, report, junit, baseline, expectErrors, failOnWaste, ...rest } = others;
   if (failOnWaste && !fails) refuse('Give either --fail-on-waste or --no-fail.');
   const target = fips ? 'cloudhsm-fips' : 'cloudhsm';

@@ -15,7 +15,7 @@ import {
 } from './running-command.js';
 
 type Options = RunOptions &
-  Omit<DrillPlan, 'programs' | 'calls' | 'places' | 'also'> & {
+  Omit<DrillPlan, 'programs' | 'calls' | 'places'> & {
     readonly place?: readonly string[];
     readonly program?: readonly string[];
     readonly call?: readonly string[];

@@ -11,5 +11,5 @@ export function parseNames(text: string, earlier: readonly FailureName[] = []): 
     FAILURE_NAMES.includes(name as FailureName);
   if (names.every(isKnown)) return names;
   const known = FAILURE_NAMES.join(', ');
-  throw new InvalidArgumentError(`The failures are ${known}. Put -- before the command.`);
+  throw new InvalidArgumentError(`The failures are ${known}.`);
 }

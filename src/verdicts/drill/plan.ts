@@ -5,8 +5,6 @@ import { refuse } from '../runner/plan.js';
 export interface DrillPlan {
   /** by default all failures that apply */
   readonly only?: readonly FailureName[] | undefined;
-  /** named failures that run beside the default ones */
-  readonly also?: readonly FailureName[] | undefined;
   /** the files for the report in JSON and in JUnit's XML */
   readonly report?: string | undefined;
   readonly junit?: string | undefined;
@@ -116,15 +114,10 @@ export function formatRepetition(
   { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
 ): string {
   const { name } = choice;
-  const start = argv.findIndex(
-    (word, at) => /^(?:run|drill)$/.test(word) && argv[at - 1] !== '--home',
-  );
+  const start = argv.findIndex((word, at) => word === 'drill' && argv[at - 1] !== '--home');
   const own = argv.slice(start + 1, -command.length);
   const kept = own.filter((word, at) => isKept({ word, previous: own[at - 1] ?? '' }, name));
-  const selection =
-    argv[start] === 'run'
-      ? ['run', `--drill=${name}`]
-      : ['drill', '--only', name, ...formatChoice(choice)];
+  const selection = ['drill', '--only', name, ...formatChoice(choice)];
   return ['keyspan', ...selection, ...kept, '--', ...command].map(quoteWord).join(' ');
 }
 
@@ -136,19 +129,13 @@ interface Argument {
 /** Whether one of the drill's own arguments still applies when only this failure is repeated. */
 function isKept({ word, previous }: Argument, name: FailureName): boolean {
   if (['--', '--severe', '--all', '--exhaustive'].includes(word)) return false;
-  if (REPLACED.test(word) || isValueOfReplaced({ word, previous })) return false;
+  if (REPLACED.test(word) || expectsReplacedValue(previous)) return false;
   if (word.startsWith('--duration') || previous === '--duration') return takesDuration(name);
   return true;
 }
 
-function isValueOfReplaced({ word, previous }: Argument): boolean {
-  if (!REPLACED.test(previous) || previous.includes('=')) return false;
-  if (previous === '--each-call') return false;
-  // the value of --drill is optional
-  if (previous === '--drill') return !word.startsWith('-');
-  return true;
-}
+const expectsReplacedValue = (option: string): boolean =>
+  REPLACED.test(option) && !option.includes('=') && option !== '--each-call';
 
 /** The options that select rows or name reports. */
-const REPLACED =
-  /^--(?:drill|each-call|(?:drill-)?(?:report|junit)|only|call|place|baseline)(?:=|$)/;
+const REPLACED = /^--(?:each-call|report|junit|only|call|place|baseline)(?:=|$)/;

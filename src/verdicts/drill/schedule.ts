@@ -25,8 +25,7 @@ export interface Schedule {
   readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut' | 'notHit' | 'untestedLists'>;
 }
 
-function runsWithoutOnly(name: FailureName, { also, severe }: DrillPlan): boolean {
-  if (also?.includes(name)) return true;
+function runsWithoutOnly(name: FailureName, { severe }: DrillPlan): boolean {
   return isSevere(name) ? severe === true : !runsOnlyByName(name);
 }
 

@@ -13,7 +13,7 @@ describe('a healthy cluster', () => {
   const onlyHsm = async (): Promise<string> => (await daemon.hsms())[0]?.id ?? '';
 
   test('gains, replaces and loses HSMs', async () => {
-    const line = await text('hsm add --az c');
+    const line = await text('hsm add --zone c');
     const added = (await daemon.hsms()).find(({ az }) => az === 'us-east-1c');
     expect(line).toBe(`${added?.id} is ACTIVE at ${added?.eniIp}`);
     let id = added?.id;

@@ -124,11 +124,11 @@ test("the manual's examples print what it shows", async () => {
   );
 }, 120_000);
 
-test('--check-fail fails a command with findings or without calls, but keeps its own exit code', async () => {
-  using directory = new RunDirectory();
+test('a check fails a command with findings or without calls, but keeps its own exit code', async () => {
+  using directory = new RunDirectory('check');
   const hash = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --hash -m MD5 -i /dev/null';
   const run = async (script: string): Promise<number | null> => {
-    const options = ['--hsms', '1', '--check', 'cloudhsm', '--check-fail'];
+    const options = ['--hsms', '1'];
     return (await directory.run([...options, '--', 'sh', '-c', script])).code;
   };
   expect(await run('pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L')).toBe(0);
@@ -138,34 +138,26 @@ test('--check-fail fails a command with findings or without calls, but keeps its
 }, 120_000);
 
 test('a suite that sets up its token passes, and with a baseline only new findings fail', async () => {
-  using directory = new RunDirectory();
+  using directory = new RunDirectory('check');
   const [report, summary] = [join(directory.path, 'report.json'), join(directory.path, 'summary')];
   const tool = 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE"';
   const setUp = `${tool} --init-token --label '<b>|' --so-pin 4321 &&
     ${tool} --init-pin --login --so-pin 4321 --pin 1234 && ${tool} --pin 1234 -O`;
-  const run = (target: string, script: string, ...more: string[]) => {
-    const options = [
-      '--hsms',
-      '1',
-      '--pkcs11-profile',
-      'softhsm',
-      '--check',
-      target,
-      '--check-fail',
-    ];
+  const run = (script: string, ...more: string[]) => {
+    const options = ['--hsms', '1', '--pkcs11-profile', 'softhsm'];
     const words = [...options, ...more, '--', 'sh', '-ec', `${setUp}; ${script}`];
     return directory.run(words, { GITHUB_STEP_SUMMARY: summary });
   };
   const hash = `${tool} --hash -m MD5 -i /dev/null >/dev/null`;
-  const first = await run('cloudhsm', hash, '--check-report', report);
+  const first = await run(hash, '--report', report);
   expect(first.stderr).toMatch(
     /: 1 finding in [^]*Refused \[mechanism\].*\n  Seen: CKM_MD5[^]*Token set-up.*\n  C_InitToken/,
   );
   expect(first.code).toBe(1);
   const weak = `${hash}; ${tool} --pin 1234 --keypairgen --key-type EC:prime256v1 --private;
     head -c 20 /dev/zero | ${tool} --pin 1234 --sign -m ECDSA >/dev/null`;
-  expect((await run('cloudhsm', hash, '--check-baseline', report)).code).toBe(0);
-  const last = await run('cloudhsm-fips', weak, '--check-baseline', report);
+  expect((await run(hash, '--baseline', report)).code).toBe(0);
+  const last = await run(weak, '--fips', '--baseline', report);
   expect(last.stderr).toMatch(/ECDSA with a hash of 160 bits[^]*Accepted by.*\n  CKM_MD5/);
   expect(last.code).toBe(1);
   const written = readFileSync(summary, 'utf8');
@@ -175,13 +167,11 @@ test('a suite that sets up its token passes, and with a baseline only new findin
 }, 120_000);
 
 test.each([
-  [['--check-fail'], '--check-fail needs --check'],
-  [['--check-baseline', 'package.json'], '--check-baseline needs --check'],
-  [['--check', 'cloudhsm', '--check-baseline', 'package.json'], 'is not a report'],
-  [['--check', 'cloudhsm', '--check-baseline', '/nonexistent/old.json'], 'old.json'],
-  [['--check', 'cloudhsm', '--check-report', '/nonexistent/report.json'], 'report.json'],
+  [['--baseline', 'package.json'], 'is not a report'],
+  [['--baseline', '/nonexistent/old.json'], 'old.json'],
+  [['--report', '/nonexistent/report.json'], 'report.json'],
 ])('%j is refused before the command runs', async (options, message) => {
-  using directory = new RunDirectory();
+  using directory = new RunDirectory('check');
   const { code, stdout, stderr } = await directory.run([...options, '--', 'echo', 'ran']);
   expect({ code, stdout }).toEqual({ code: 252, stdout: '' });
   expect(stderr).toContain(message);

@@ -13,18 +13,18 @@ import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const OPTIONS = ['--hsms', '1', '--cloudhsm-client'];
+const OPTIONS = ['--hsms', '1', '--cloudhsm'];
 
-test("run --cloudhsm-client can run one of the client's tools, and leaves nothing behind", async () => {
+test("run --cloudhsm can run one of the client's tools, and leaves nothing behind", async () => {
   using sandbox = new RunDirectory();
   const { code, stdout } = await sandbox.run([...OPTIONS, '--', 'configure-jce', '--help']);
   expect([code, stdout]).toEqual([0, expect.stringContaining(sandbox.path)]);
   expect(sandbox.left()).toEqual([]);
 });
 
-test('run --cloudhsm-client needs the default cluster', async () => {
+test('run --cloudhsm needs the default cluster', async () => {
   using sandbox = new RunDirectory();
-  const { code, stderr } = await sandbox.run(['--cloudhsm-client', '--no-cluster', '--', 'true']);
+  const { code, stderr } = await sandbox.run(['--cloudhsm', '--no-cluster', '--', 'true']);
   expect([code, stderr]).toEqual([EXIT.usage, expect.stringContaining('Omit --no-cluster')]);
   expect(sandbox.left()).toEqual([]);
 });

@@ -29,7 +29,7 @@ test("the status shows FIPS mode, and AWS's client needs no warning", async () =
 });
 
 test("the check of a FIPS cluster applies that mode's rules", async () => {
-  const { stderr } = await runWithFips('run', GENERATE, '--softhsm', '--check', 'cloudhsm');
+  const { stderr } = await runWithFips('check', GENERATE, '--softhsm');
   expect(stderr).toContain('fips-short-secret');
 });
 

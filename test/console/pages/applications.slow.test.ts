@@ -248,7 +248,7 @@ test("a token's objects appear once an HSM is back", async () => {
   await tab.sees(id, tab.panel('Token'));
 });
 
-test('clearing the findings does not clear those of `keyspan run --check`', async () => {
+test('clearing the findings does not clear those of `keyspan check`', async () => {
   await startCheck(fixture.daemon.home);
   await tab.go('trace?view=check');
   await tab.sees('calls checked');

@@ -59,8 +59,7 @@ const formatOption = (option: Option): string => `${quote(option.flags)}: ${expl
 function formatCommand(command: Command): string[] {
   const { registeredArguments: args } = command;
   const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
-  const aliases = command.aliases().map((alias) => `, or ${quote(alias)}`);
-  const title = `**${quote(usage)}**${aliases.join('')}`;
+  const title = `**${quote(usage)}**`;
   const loss = describeLoss(formatPath(command))?.replace(/\.$/, '');
   const texts = [command.description(), loss ?? []].flat();
   const description = texts.map((text) => capitalize(formatHelpText(text))).join(' ');
@@ -127,15 +126,4 @@ test('the page gives the meaning of every option, under each command that has it
   });
   expect(options.length).toBeGreaterThan(500);
   expect(options.filter(({ isExplained }) => !isExplained).map(({ name }) => name)).toEqual([]);
-});
-
-test('no option that a help shows is called an earlier spelling', () => {
-  const earlier = generatePage().page.match(/(?<=^\| `)--[\w-]+(?=` \| `--[\w-]+` \|$)/gm) ?? [];
-  expect(earlier).toContain('--az');
-  const shown = new Set(
-    listCommands(program)
-      .flatMap(listOptions)
-      .map(({ long }) => long),
-  );
-  expect(earlier.filter((name) => shown.has(name))).toEqual([]);
 });

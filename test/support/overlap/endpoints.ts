@@ -82,12 +82,8 @@ export class Endpoints {
 
   /** What the HSMs' tokens hold, compared with the ledger. */
   async describeTokens(cluster?: string): Promise<object> {
-    const { clean, live, intents, underReplicated, lost, hsms } = await this.operate(
-      'ClusterCheck',
-      {
-        cluster,
-      },
-    );
+    const check = await this.operate('ClusterCheck', { cluster });
+    const { clean, live, intents, underReplicated, lost, hsms } = check;
     const tokens = hsms.map(({ state, missing, superseded, unknown, toDiscard }: Answer) => ({
       state,
       faults: { missing, superseded, unknown, toDiscard },

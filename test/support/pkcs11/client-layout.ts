@@ -13,7 +13,7 @@ export interface InstalledClient {
   readonly password: string;
   /** `user:password` */
   readonly pin: string;
-  /** the variables that `keyspan run --cloudhsm-client` adds */
+  /** the variables that `keyspan run --cloudhsm` adds */
   readonly env: Readonly<Record<string, string>>;
   /** Runs a component's configure tool, which must succeed. */
   readonly configure: (component: Component, ...args: string[]) => Promise<void>;

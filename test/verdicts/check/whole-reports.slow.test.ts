@@ -60,7 +60,7 @@ test('a passing check', async () => {
 test.for([
   [['check'], `${CORRECT}; exit 3`, 3, 'your command itself exited with 3'],
   [['check'], 'true', 1, 'Keyspan saw too little of the program to check it'],
-  [['run', '--check', 'cloudhsm'], `${WRONG}; exit 1`, 1, 'your command itself exited with 1'],
+  [['check', '--no-fail'], `${WRONG}; exit 1`, 1, 'your command itself exited with 1'],
 ] as const)('%s explains its exit code after `%s`', async ([words, script, expected, cause]) => {
   const { code, stderr } = await run([...words], script);
   expect(code).toBe(expected);

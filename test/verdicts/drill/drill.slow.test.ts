@@ -32,9 +32,9 @@ async function drill(
   command: readonly string[],
   env?: NodeJS.ProcessEnv,
 ): Promise<RunOutcome & { report: DrillReport; results: string[] }> {
-  using directory = new RunDirectory();
+  using directory = new RunDirectory('drill');
   const file = join(temporaryDirectory(), 'report.json');
-  const words = [...options.split(' '), '--drill-report', file, '--', ...command];
+  const words = [...options.split(' '), '--report', file, '--', ...command];
   const outcome = await directory.run(words, env);
   expect(outcome.stderr.replaceAll(/^\[\d+\/.*\n/gm, '')).toBe('');
   const kept = /The whole output is in (.*)\/.*/.exec(outcome.stdout)?.[1];
@@ -78,14 +78,14 @@ test(
 test(
   'an HSM takes the session keys of a Python program with it, unless it creates them again',
   async () => {
-    const naive = await drill('--hsms 2 --drill=hsm-dies', [PYTHON, APPLICATION, 'naive']);
+    const naive = await drill('--hsms 2 --only=hsm-dies', [PYTHON, APPLICATION, 'naive']);
     expect(naive.results).toEqual([expect.stringMatching(/^hsm-dies C_Sign CKR_\w+ failed$/)]);
     const env = {
       ...prepareToken(temporaryDirectory()),
       MODULE: findModuleLibrary(),
     };
     const command = ['env', 'KEYSPAN_P11_PIN=1234', PYTHON, APPLICATION, 'careful'];
-    const options = '--hsms 2 --softhsm --drill=hsm-dies,login-lost,response-lost';
+    const options = '--hsms 2 --softhsm --only=hsm-dies,login-lost,response-lost';
     const careful = await drill(options, command, env);
     expect(careful.results).toEqual([
       expect.stringMatching(/^hsm-dies C_Sign CKR_\w+ passed$/),
@@ -130,7 +130,7 @@ test(
     writeFileSync(join(folder, 'Signer.java'), JAVA);
     const env = { ...process.env, JAVA_TOOL_OPTIONS: javaOptions() };
     execFileSync('javac', ['Signer.java'], { cwd: folder, env, stdio: 'pipe' });
-    const options = '--hsms 1 --drill=cloudhsm-throttles,login-lost,hsms-away';
+    const options = '--hsms 1 --only=cloudhsm-throttles,login-lost,hsms-away';
     const { results, report } = await drill(options, ['java', '-cp', folder, 'Signer'], env);
     expect(results).toEqual([
       'cloudhsm-throttles C_Sign CKR_FUNCTION_FAILED passed',
@@ -153,21 +153,24 @@ test(
     };
     writeFileSync(seed, JSON.stringify({ accounts: { '111122223333': { users: [alice] } } }));
     const program = [PYTHON, packageFile('test/support/faults/kms-application.py')];
-    const run = (failures: string, ...words: string[]) =>
-      drill(`--hsms 1 --account 111122223333 --seed ${seed} ${failures}`, [...program, ...words]);
+    const run = (words: string[], options = '') =>
+      drill(`--hsms 1 --account 111122223333 --seed ${seed} ${options}`.trim(), [
+        ...program,
+        ...words,
+      ]);
     const rows = [
       'kms-throttles kms:Encrypt ThrottlingException',
       'kms-internal-error kms:Encrypt KMSInternalException',
       'response-lost kms:CreateKey no response',
       'not-yet-visible kms:Encrypt NotFoundException',
     ];
-    const naive = await run('--drill', 'naive');
+    const naive = await run(['naive']);
     expect(naive.results).toEqual(rows.map((row) => `${row} failed`));
     expect(naive.report.notApplicable).toContain('session-lost');
-    const careful = await run('--drill', 'careful');
+    const careful = await run(['careful']);
     expect(careful.results).toEqual(rows.map((row) => `${row} passed`));
     expect(careful.stdout).toContain('repeated kms:CreateKey, which may have left a second key');
-    const { stdout } = await run('--drill=not-yet-visible', 'careful', 'without-token');
+    const { stdout } = await run(['careful', 'without-token'], '--only=not-yet-visible');
     expect(stdout).toContain('AccessDeniedException');
   },
   SLOW_MS,
@@ -178,7 +181,7 @@ const KEY_STORE = packageFile('test/support/faults/key-store-application.py');
 test(
   'an unavailable key store fails only its own keys, in a new installation',
   async () => {
-    const options = '--hsms 1 --xks-port 0 --drill=key-store-unavailable';
+    const options = '--hsms 1 --xks-port 0 --only=key-store-unavailable';
     const { report, stdout } = await drill(options, [PYTHON, KEY_STORE, KEYSPAN]);
     const injected = { call: 'kms:Encrypt', nth: 2, error: 'KMSInvalidStateException' };
     expect(report.rows, stdout).toMatchObject([{ result: 'failed', injected }]);
@@ -196,9 +199,9 @@ test(
         1) ${RANDOM};;
         2) ${RANDOM}; printf '<hangs>\\033\\357\\277\\276'; setsid sleep 600 & sleep 600;;
       esac`;
-    const failures = '--drill=kms-internal-error,kms-throttles,login-lost';
-    const files = `--drill-junit ${junit} --keep-logs ${logs}`;
-    const options = `--hsms 1 ${failures} --drill-timeout 5 ${files}`;
+    const failures = '--only=kms-internal-error,kms-throttles,login-lost';
+    const files = `--junit ${junit} --keep-logs ${logs}`;
+    const options = `--hsms 1 ${failures} --timeout 5 ${files}`;
     const { code, stdout, results } = await drill(options, ['sh', '-c', script]);
     expect(results).toEqual([
       'kms-internal-error kms:GenerateRandom KMSInternalException hung',
@@ -219,7 +222,7 @@ print([[part.tag for part in case] for case in t.parse(sys.argv[1]).iter("testca
 
 test('a drill in which no failure strikes fails in every report', async () => {
   const [mark, junit] = ['mark', 'junit.xml'].map((name) => join(temporaryDirectory(), name));
-  const options = `--hsms 1 --drill=kms-throttles --drill-junit ${junit}`;
+  const options = `--hsms 1 --only=kms-throttles --junit ${junit}`;
   const script = `[ -e ${mark} ] || { touch ${mark}; ${RANDOM}; }`;
   const { code, stdout } = await drill(options, ['sh', '-c', script]);
   expect(code).toBe(1);
@@ -231,16 +234,16 @@ test.each([
   ['echo oops; exit 3', /fails without any injected failure \(exit code 3\)[^]*oops/],
   ['true', /^No call reached Keyspan/],
 ])('the drill stops after the normal run of "%s"', async (script, message) => {
-  const { code, stdout, report } = await drill('--no-cluster --drill', ['sh', '-c', script]);
+  const { code, stdout, report } = await drill('--no-cluster', ['sh', '-c', script]);
   expect({ code, passed: report.passed }).toEqual({ code: 1, passed: false });
   expect(stdout).toMatch(message);
 });
 
 test('Ctrl-C ends the command and leaves nothing behind', async () => {
-  using directory = new RunDirectory();
+  using directory = new RunDirectory('drill');
   const folder = temporaryDirectory();
   const script = `setsid sleep 600 & touch ${folder}/started; sleep 600`;
-  const running = directory.start(['--hsms', '1', '--drill', '--', 'sh', '-c', script]);
+  const running = directory.start(['--hsms', '1', '--', 'sh', '-c', script]);
   await eventually(async () => readdirSync(folder)[0], 'the command has started');
   running.kill('SIGINT');
   expect(await running.ended).toMatchObject({ signal: 'SIGINT', stdout: '' });
@@ -248,12 +251,10 @@ test('Ctrl-C ends the command and leaves nothing behind', async () => {
 });
 
 test.each([
-  ['--drill npm test', 'Put -- before the command'],
-  ['--drill-junit x -- true', '--drill-junit needs --drill'],
-  ['--drill --check cloudhsm -- true', 'cannot be used with'],
-  ['--drill --drill-report /nonexistent/x -- true', '/nonexistent/x'],
-])('run %s is refused', async (words, message) => {
-  using directory = new RunDirectory();
+  ['--only npm test', 'The failures are'],
+  ['--report /nonexistent/x -- true', '/nonexistent/x'],
+])('drill %s is refused', async (words, message) => {
+  using directory = new RunDirectory('drill');
   const { code, stderr } = await directory.run(words.split(' '));
   expect(stderr).toContain(message);
   expect(code).toBe(252);
@@ -261,11 +262,11 @@ test.each([
 
 test('the command that repeats a row keeps the other options, but overwrites no report', () => {
   const command = ['sh', '-c', "echo 'a b'"];
-  const own = 'run --softhsm --drill hsm-dies,login-lost --drill-junit x --drill-timeout 5 --';
+  const own = 'drill --softhsm --only hsm-dies,login-lost --junit x --timeout 5 --';
   const quoted = String.raw`sh -c 'echo '\''a b'\'''`;
   expect(
     formatRepetition({ name: 'login-lost' }, { argv: [...own.split(' '), ...command], command }),
-  ).toBe(`keyspan run --drill=login-lost --softhsm --drill-timeout 5 -- ${quoted}`);
+  ).toBe(`keyspan drill --only login-lost --softhsm --timeout 5 -- ${quoted}`);
 });
 
 test('the report shows an exception that has a long stack trace', () => {

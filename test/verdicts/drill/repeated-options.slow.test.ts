@@ -1,7 +1,6 @@
 // The options that choose a drill's rows add up. Keeping only the last would pass untested rows.
 import { expect, test } from 'vitest';
 import { quoteWord } from '../../../src/core/text/shell-words.js';
-import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { writeProgram } from '../../support/verdicts/kms-program.js';
 
@@ -33,19 +32,4 @@ test('a --call that nothing can hit stops the drill, even beside one that fits',
   );
   expect(report.stopped).toContain('None of the failures applies to Sign among');
   expect(code).toBe(1);
-});
-
-test.each([
-  ['--drill=kms-internal-error --drill=kms-throttles', ['kms-internal-error', 'kms-throttles']],
-  ['--drill --drill=short-pages', ['kms-throttles', 'kms-internal-error', 'short-pages']],
-  ['--drill=short-pages --drill', ['kms-throttles', 'kms-internal-error', 'short-pages']],
-])('run %s injects %j', async (options, failures) => {
-  using directory = new RunDirectory('run');
-  const { stderr } = await directory.run([
-    ...`--hsms 1 ${options} --`.split(' '),
-    'sh',
-    '-c',
-    writeJob(),
-  ]);
-  expect(stderr.match(/(?<=injecting )\S+/g)).toEqual(failures);
 });
