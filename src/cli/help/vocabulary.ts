@@ -40,10 +40,10 @@ const AWS_SERVICES = ['kms', 'cloudhsmv2', 'iam', 'sts', 's3', 's3api', 'ec2', '
 
 /** Guesses that no rule can work out: the typed words, and the commands that do the job. */
 export const PHRASES: readonly (readonly [typed: string, ...meant: string[]])[] = [
-  ['init|initialize|serve|server|daemon|launch|start', 'up'],
+  ['init|initialize|serve|server|daemon|launch|start|cluster start', 'up'],
   ['setup|install', 'doctor --fix', 'up'],
   ['kill', 'down', 'hsm kill'],
-  ['stop|shutdown|halt|quit|exit', 'down'],
+  ['stop|cluster stop|shutdown|halt|quit|exit', 'down'],
   ['reload|reboot', 'restart'],
   ['reset|clean|destroy|purge', 'down --delete'],
   ['ps|info|health|stat', 'status'],

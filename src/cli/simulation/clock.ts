@@ -85,5 +85,6 @@ function formatLosses({ keys, materials, backups }: ClockLosses): string {
 function clockText({ simulated, real, offsetMs }: ClockStatus): string {
   if (offsetMs === 0) return line`${simulated}, the same as the machine's clock`;
   const where = offsetMs > 0 ? 'ahead of' : 'behind';
-  return line`${simulated}, ${durationText(Math.abs(offsetMs))} ${where} the machine's clock (${real})`;
+  const distance = durationText(Math.abs(offsetMs));
+  return line`${simulated}, ${distance} ${where} the machine's clock (${real})`;
 }
