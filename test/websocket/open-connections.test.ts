@@ -106,10 +106,11 @@ describe.each([
   });
 
   test('at the first ping after its access key is deleted', async () => {
-    await eni.open({ ...certify({ accessKeyId: 'alice' }), ...upgrade });
+    const client = await eni.open({ ...certify({ accessKeyId: 'alice' }), ...upgrade });
     eni.keys.clear();
     pingAll();
-    expect(isCutOff()).toBe(true);
+    await once(client, 'close');
+    await expect.poll(isCutOff).toBe(true);
   });
 
   test('if the answers to its pings pile up', async () => {

@@ -70,6 +70,3 @@ export function readS3Denial(message: string): Record<'action' | 'resource', str
 /** Splits the reason for a denial in an audit record before each statement or grant. */
 export const splitAtStatements = (reason: string): string[] =>
   reason.split(/(?<=\.) (?=Statement \d|Grant [\da-f]{64})/);
-
-/** Whether a row in a drill's baseline says that the server exited. It has no other sign. */
-export const isReleasedServerExit = (reason: unknown): boolean => reason === 'The server exited.';

@@ -1,4 +1,3 @@
-import { isReleasedServerExit } from '../../core/errors/released-wording.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   anything,
@@ -101,6 +100,5 @@ function hasFailedAlike(saved: SavedRow, row: DrillRow): boolean {
   return hasServerExited(saved) === (row.symptom === 'server exits');
 }
 
-/** A saved row has only the words, of an earlier release or of this one. */
-const hasServerExited = ({ reason }: SavedRow): boolean =>
-  isReleasedServerExit(reason) || reason === SERVER_EXITED;
+/** A saved row has no other sign than these words, so they must not change. */
+const hasServerExited = ({ reason }: SavedRow): boolean => reason === SERVER_EXITED;
