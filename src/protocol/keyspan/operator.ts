@@ -103,8 +103,8 @@ export interface TokenContents {
 }
 
 /**
- * How a daemon was started. Settings are by name, and secret ones are left out. `restart` reads this
- * from a daemon of any release, so a new field must be optional.
+ * How a daemon was started. Settings are by name, and secret ones are left out. `restart` reads
+ * this from a daemon of any release, so a new field must be optional.
  */
 export interface StartSettings {
   readonly flags: Readonly<Record<string, unknown>>;
