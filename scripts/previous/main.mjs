@@ -1,103 +1,72 @@
+// @ts-check
 // The two steps of `scripts/test --previous`. Between them, it installs the tools and builds.
 //
-//   main.mjs choose STAGE REVISION [FILTER…]  extracts the release, and prints the tools that its
-//                                             tests need. An empty revision is the last release
-//   main.mjs run STAGE COUNTS [OPTION…]       runs those tests, and writes their counts to a file
-import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+//   main.mjs choose STAGE [FILTER…]            extracts the last release, and prints its test files
+//   main.mjs run STAGE COUNTS [OPTION…] FILE…  runs these files, and writes their counts to a file
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { read } from '../testing/test-files.mjs';
-import { LIST, readChanges } from './change-list.mjs';
+import { LIST, parseDifferences } from './differences.mjs';
 import { judge } from './judgement.mjs';
-import { Refusal } from './refusal.mjs';
-import { findRelease } from './release.mjs';
-import { isChosen, listUnusedNames } from './selection.mjs';
-import { readStableLines } from './stable-lines.mjs';
-import { assembleStage, extractRelease, locateScript, RELEASED } from './stage.mjs';
-import { listManualStarts } from './wording.mjs';
+import { chooseTests, runTests } from './release-tests.mjs';
+import { findLastRelease } from './release.mjs';
+import { assembleStage, extractRelease } from './stage.mjs';
 
-const root = resolve(import.meta.dirname, '../..');
+/** @typedef {import('./stage.mjs').Stage} Stage */
 
-const say = (text) => process.stderr.write(`${text}\n`);
-const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+const checkout = resolve(import.meta.dirname, '../..');
 
-function narrow(chosen, filters, { version }) {
-  const matches = (test, filter) => test.toLowerCase().includes(filter.toLowerCase());
-  const unused = filters.find((filter) => !chosen.some((test) => matches(test, filter)));
-  if (unused)
-    throw new Refusal(`No test file of ${version} that --previous runs matches ${unused}`);
-  if (filters.length === 0) return chosen;
-  return chosen.filter((test) => filters.some((filter) => matches(test, filter)));
+/** @param {string} path */
+const read = (path) => readFileSync(join(checkout, path), 'utf8');
+/** @param {string} text */
+const say = (text) => process.stderr.write(`keyspan: ${text}\n`);
+
+/** @type {(folder: string) => Stage} */
+function describeStage(folder) {
+  const { version } = JSON.parse(read('package.json'));
+  const release = findLastRelease({ checkout, version });
+  const released = join(folder, 'released');
+  const today = join(folder, 'today');
+  return { checkout, version, release, released, today };
 }
 
-async function choose(stage, revision, ...filters) {
-  const release = findRelease(root, revision);
-  const changes = readChanges(read(LIST), release);
-  extractRelease({ root, stage, release });
-  const files = await import(locateScript(join(stage, RELEASED), 'testing/test-files.mjs'));
-  const chosen = files.listTests().filter(isChosen);
-  const unused = release.isLast ? listUnusedNames(chosen) : [];
-  if (unused.length > 0) {
-    const names = unused.join(', ');
-    throw new Refusal(
-      `${release.version} has no tests in ${names}. Update scripts/previous/selection.mjs.`,
-    );
-  }
-  const tests = narrow(chosen, filters, release);
-  writeFileSync(join(stage, 'plan.json'), JSON.stringify({ release, changes, chosen, tests }));
-  const lines = files.listToolLines(tests.flatMap(files.readTags));
-  process.stdout.write([...new Set(lines.flatMap(({ tools }) => tools))].join(' '));
+/** @type {(stage: Stage, filters: string[]) => void} */
+function choose(stage, filters) {
+  extractRelease(stage);
+  const chosen = chooseTests(stage.released);
+  const tests = (filters.length > 0 ? filters : ['test/']).flatMap((filter) => {
+    const matches = chosen.filter((test) => test.includes(filter));
+    if (matches.length > 0) return matches;
+    throw new Error(`no test file that --previous runs matches ${filter}`);
+  });
+  process.stdout.write([...new Set(tests)].join('\n'));
 }
 
-/** @returns the results, whose failures vitest has printed */
-function runVitest(stage, tests, options) {
-  const resultsPath = join(stage, 'results.json');
-  const plan = JSON.stringify({ stage, tests, resultsPath });
-  const configuration = [
-    `import configure from './${RELEASED}/vitest.config.ts';`,
-    `import { adaptConfiguration } from './scripts/previous/configuration.mjs';`,
-    `export default adaptConfiguration(configure({ mode: 'files' }), ${plan});`,
-  ];
-  writeFileSync(join(stage, 'vitest.config.ts'), configuration.join('\n'));
-  const vitest = join(root, 'node_modules/.bin/vitest');
-  spawnSync(vitest, ['run', ...options], { cwd: stage, stdio: 'inherit' });
-  if (!existsSync(resultsPath)) throw new Refusal('vitest has ended without results.');
-  return readJson(resultsPath);
+/** @type {(stage: Stage, args: string[]) => Promise<void>} */
+async function run(stage, [countsPath = '', ...words]) {
+  const { version, release, released } = stage;
+  const unnamed = chooseTests(released).filter((test) => !words.includes(test));
+  const differences = parseDifferences(read(LIST), { changelog: read('CHANGELOG.md'), version });
+  const expected = differences.filter(({ file }) => !unnamed.includes(file));
+
+  say(`running the manual of ${release.version} (${release.commit.slice(0, 8)}) on today's build`);
+  assembleStage(stage);
+  const { passed, listed, skipped, problems } = judge(await runTests(released, words), expected);
+
+  if (listed > 0) say(`${LIST} explains ${listed} of the failed tests`);
+  for (const problem of problems) say(problem);
+  if (problems.length > 0) say('repair each break. scripts/previous/DESIGN.md says what to list');
+  else if (passed + listed === 0) throw new Error('no test ran');
+  writeFileSync(countsPath, `${passed + listed} ${problems.length} ${skipped}\n`);
+  // vitest has set this for the listed failures too
+  process.exitCode = problems.length > 0 ? 1 : 0;
 }
 
-function printJudgement({ problems, listed }, { version, isLast }) {
-  if (listed > 0) say(`keyspan: ${LIST} explains ${listed} of the failed tests`);
-  if (problems.length === 0) return;
-  say(`keyspan: compared with ${version}:\n${problems.map((text) => `  ${text}`).join('\n')}`);
-  say(
-    isLast
-      ? 'keyspan: repair each break. scripts/previous/DESIGN.md says what to list'
-      : `keyspan: ${LIST} applies only to the last release`,
-  );
-}
-
-async function run(stage, countsPath, ...options) {
-  const { release, changes, chosen, tests } = readJson(join(stage, 'plan.json'));
-  const source = `${release.version} (${release.commit.slice(0, 8)})`;
-  say(`keyspan: running ${tests.length} of the test files of ${source} with today's build`);
-  await assembleStage({ root, stage, release });
-  const results = runVitest(stage, tests, options);
-  const manualStarts = listManualStarts(join(stage, RELEASED));
-  const currentStarts = listManualStarts(root);
-  const promised = { stableLines: readStableLines(), manualStarts, currentStarts };
-  const judgement = judge(results, { changes, chosen, promised });
-  printJudgement(judgement, release);
-  const { passed, listed, failed, skipped } = judgement;
-  if (passed + listed + failed === 0) throw new Refusal('No test ran.');
-  writeFileSync(countsPath, `${passed + listed} ${failed} ${skipped}\n`);
-  if (failed > 0) process.exitCode = 1;
-}
-
-const [step, ...args] = process.argv.slice(2);
+const [step, folder = '', ...args] = process.argv.slice(2);
 try {
-  await { choose, run }[step](...args);
+  const stage = describeStage(folder);
+  if (step === 'choose') choose(stage, args);
+  else await run(stage, args);
 } catch (error) {
-  if (!(error instanceof Refusal)) throw error;
-  say(`keyspan: ${error.message}`);
+  say(error instanceof Error ? error.message : String(error));
   process.exitCode = 1;
 }

@@ -1,150 +1,124 @@
-// Builds the folder in which a release's tests meet today's product (scripts/previous/DESIGN.md).
+// @ts-check
+// Builds the two folders in which the last release's tests meet today's build (DESIGN.md).
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { renameSync, symlinkSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
-import { installOwnPackages } from './own-packages.mjs';
-import { Refusal } from './refusal.mjs';
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 
-/** The stage's folder with the whole release. */
-export const RELEASED = 'released';
+/**
+ * @typedef {object} Stage
+ * @property {string} checkout
+ * @property {string} version the checkout's
+ * @property {import('./release.mjs').Release} release
+ * @property {string} released the folder with the release's tests, and the modules that they import
+ * @property {string} today the folder with today's build, and the release's manual and examples
+ */
 
-const FROM_RELEASE = ['test', 'README.md', 'docs', 'examples'];
-
-/** These helpers load a command's code or run a build step, so today's take their place. */
-export const ADAPTERS = [
-  'test/support/cluster/cloudhsm-lines.ts',
-  'test/support/cluster/recorded-requests.ts',
-  'test/support/daemon/quick-command.ts',
-  'test/support/pkcs11/client-layout.ts',
-  'test/support/programs/release-files.ts',
-];
-
-/** Tests find every program and file through this module. */
-const PACKAGE_FILE = 'dist/core/package-file.js';
+const MANUAL = ['README.md', 'docs', 'examples'];
+/** Tests find their own programs and inputs through the package too. */
+const FROM_RELEASE = [...MANUAL, 'test'];
+const FOR_TESTS = ['test', 'src', 'scripts', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
 
 /** Without their times, the copied sources would look newer than the build. */
 const COPY = { recursive: true, preserveTimestamps: true, verbatimSymlinks: true };
 
+/** @type {(stage: Stage, paths: string[], folder: string) => void} */
+function extract({ checkout, release }, paths, folder) {
+  const archive = `${folder}.tar`;
+  mkdirSync(folder, { recursive: true });
+  execFileSync('git', ['archive', '--output', archive, release.commit, ...paths], {
+    cwd: checkout,
+  });
+  execFileSync('tar', ['-xf', archive, '-C', folder]);
+}
+
+/** @param {Stage} stage */
+export function extractRelease(stage) {
+  extract(stage, FOR_TESTS, stage.released);
+  extract(stage, FROM_RELEASE, stage.today);
+}
+
+/** @type {(folder: string) => string[]} */
 const listFiles = (folder) =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
 
-/** Up to 0.12.0, the scripts that are now in folders were at the top of `scripts`. */
-export function locateScript(released, path) {
-  const current = join(released, 'scripts', path);
-  return existsSync(current) ? current : join(released, 'scripts', basename(path));
-}
-
-/** @throws Refusal if the release's tests are too old to run on a stage */
-export function extractRelease({ root, stage, release }) {
-  const folder = join(stage, RELEASED);
-  const archive = join(stage, 'released.tar');
-  mkdirSync(folder);
-  execFileSync('git', ['archive', '--output', archive, release.commit], { cwd: root });
-  execFileSync('tar', ['-xf', archive, '-C', folder]);
-  const needed = [
-    locateScript(folder, 'testing/test-files.mjs'),
-    locateScript(folder, 'build/pack-library.mjs'),
-    join(folder, 'test/support/runner'),
-  ];
-  const missing = needed.find((path) => !existsSync(path));
-  if (!missing) return;
-  throw new Refusal(`${release.version} is too old for this: it lacks ${basename(missing)}.`);
-}
-
-function copyToday({ root, stage }) {
-  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-  const files = execFileSync('git', args, { cwd: root, encoding: 'utf8' }).split('\0');
-  for (const path of [...files, 'dist', 'bin']) {
-    const isWanted = path !== '' && !FROM_RELEASE.includes(path.split('/')[0]);
-    if (isWanted && existsSync(join(root, path))) cpSync(join(root, path), join(stage, path), COPY);
-  }
-  symlinkSync(join(root, 'node_modules'), join(stage, 'node_modules'));
-}
-
-/** Today's advice may tell a user to run a script from `docs` that the release did not have. */
-function addNewScripts({ root, stage }) {
-  const scripts = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.sh'));
-  for (const name of scripts) {
-    cpSync(join(root, 'docs', name), join(stage, 'docs', name), { force: false });
-  }
-}
-
-/** A user who upgrades changes the version in a `pom.xml` or an install command too. */
-function raiseVersion({ stage, release }) {
-  const { version } = JSON.parse(readFileSync(join(stage, 'package.json'), 'utf8'));
-  const files = ['docs', 'examples'].flatMap((folder) => listFiles(join(stage, folder)));
+/**
+ * A user who upgrades changes the version in a `pom.xml` or an install command too.
+ * @param {Stage} stage
+ */
+function raiseVersion({ today, release, version }) {
   const old = new RegExp(`(?<![\\d.])${release.version.replaceAll('.', '\\.')}(?!\\.?\\d)`, 'g');
-  for (const path of [...files, join(stage, 'README.md')]) {
+  const files = ['docs', 'examples'].flatMap((folder) => listFiles(join(today, folder)));
+  for (const path of [join(today, 'README.md'), ...files]) {
     // this encoding keeps every byte
     writeFileSync(path, readFileSync(path, 'latin1').replaceAll(old, version), 'latin1');
   }
 }
 
-/** Makes a module export these names from another, and its other names as before. */
-function redirectExports(module, names, target) {
-  const original = module.replace(/\.js$/, '.original.js');
-  renameSync(module, original);
-  const lines = [
-    `export * from './${basename(original)}';`,
-    `export { ${names.join(', ')} } from ${JSON.stringify(target)};`,
-  ];
-  writeFileSync(module, lines.join('\n'));
-}
-
-const declares = (text, name) =>
-  new RegExp(`^export (?:async )?(?:function\\*?|class|const) ${name}\\b`, 'm').test(text);
-
-/** A test may import a public name from the library's entry, or from its own module. */
-async function redirectLibrary({ stage }) {
-  const released = join(stage, RELEASED);
-  const { LIBRARY } = await import(locateScript(released, 'build/pack-library.mjs'));
-  const redirections = [];
-  for (const [name, path] of Object.entries(LIBRARY.input)) {
-    const entry = join(released, path);
-    const names = Object.keys(await import(entry));
-    const target = join(stage, LIBRARY.dir, `${name}.mjs`);
-    for (const module of listFiles(dirname(entry)).filter((file) => file.endsWith('.js'))) {
-      const text = readFileSync(module, 'utf8');
-      const own = module === entry ? names : names.filter((exported) => declares(text, exported));
-      if (own.length > 0) redirections.push({ module, own, target });
-    }
+/** @param {Stage} stage */
+function copyCheckout({ checkout, today }) {
+  const list = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+  const exclusions = FROM_RELEASE.map((path) => `:!${path}`);
+  const output = execFileSync('git', [...list, ...exclusions], { cwd: checkout, encoding: 'utf8' });
+  for (const path of [...(output.match(/[^\0]+/g) ?? []), 'dist', 'bin']) {
+    if (existsSync(join(checkout, path))) cpSync(join(checkout, path), join(today, path), COPY);
   }
-  for (const { module, own, target } of redirections) redirectExports(module, own, target);
 }
 
 /**
- * Tools that the tests install outlive the stage in the checkout's `node_modules`. They must not
- * see the stage's link to it, because a Python environment, for example, remembers its paths.
+ * The release's modules that would keep its tests from today's build, each with its new text.
+ * @param {Stage} stage
  */
-function redirectPackageFile({ root, stage }) {
+function listSubstitutes({ checkout, today }) {
+  /** @type {(...parts: string[]) => string} */
   const quote = (...parts) => JSON.stringify(join(...parts));
-  const module = `
-    import { packageFile as findInStage } from ${quote(stage, PACKAGE_FILE)};
-    export * from ${quote(stage, PACKAGE_FILE)};
-    export const packageFile = (path) =>
-      path.startsWith('node_modules') ? ${quote(root, '/')} + path : findInStage(path);`;
-  writeFileSync(join(stage, RELEASED, PACKAGE_FILE), module);
+  return {
+    // Tests find every program and page here. The tools that they install outlive the stage, and
+    // must not see its link to node_modules, because a Python environment remembers its paths.
+    'dist/core/package-file.js': `
+      import * as today from ${quote(today, 'dist/core/package-file.js')};
+      export const readVersion = today.readVersion;
+      const checkout = ${quote(checkout, '/')};
+      export const packageFile = (path) =>
+        path.startsWith('node_modules') ? checkout + path : today.packageFile(path);`,
+    'dist/testing/testing.js': `export * from ${quote(today, 'dist/library/testing.mjs')};`,
+    // it would run the release's command in the test's own process
+    'test/support/daemon/quick-command.ts': `
+      export { keyspan as quickKeyspan } from './command.js';`,
+    // it would fail for each new kind of file in a home
+    'test/support/daemon/home-check.ts': `
+      export const UNRECOGNIZED = '';
+      export const removeAndListUnrecognized = () => [];`,
+    // it would bundle the release's programs
+    'test/support/runner/compile.ts': 'export default () => {};',
+  };
 }
 
-/** The release's programs are never bundled, so no test can start its commands or its daemon. */
-async function compileRelease({ root, stage }) {
-  const options = ['-p', join(stage, RELEASED), '--noCheck', '--declaration', 'false'];
-  execFileSync(join(root, 'node_modules/.bin/tsc'), options, { stdio: 'inherit' });
-  redirectPackageFile({ root, stage });
-  await redirectLibrary({ stage });
+/** @param {Stage} stage */
+function compileRelease(stage) {
+  const options = ['-p', stage.released, '--noCheck', '--declaration', 'false'];
+  execFileSync(join(stage.checkout, 'node_modules/.bin/tsc'), options, { stdio: 'inherit' });
+  for (const [name, text] of Object.entries(listSubstitutes(stage))) {
+    const path = join(stage.released, name);
+    if (!existsSync(path)) {
+      throw new Error(`${stage.release.version} lacks ${name}. Update scripts/previous/stage.mjs.`);
+    }
+    writeFileSync(path, text);
+  }
 }
 
-/** Completes a stage that has the extracted release. The checkout must have been built. */
-export async function assembleStage(run) {
-  const { root, stage } = run;
-  copyToday(run);
-  for (const path of FROM_RELEASE) cpSync(join(stage, RELEASED, path), join(stage, path), COPY);
-  for (const path of ADAPTERS) cpSync(join(root, path), join(stage, path));
-  raiseVersion(run);
-  addNewScripts(run);
-  installOwnPackages({ stage, released: join(stage, RELEASED) });
-  await compileRelease(run);
+/**
+ * Completes a stage that has the extracted release. The checkout must have been built.
+ * @param {Stage} stage
+ */
+export function assembleStage(stage) {
+  const modules = join(stage.checkout, 'node_modules');
+  raiseVersion(stage);
+  copyCheckout(stage);
+  symlinkSync(modules, join(stage.today, 'node_modules'));
+  // one folder higher, so that the caches of the release's vitest end with the stage
+  symlinkSync(modules, join(stage.released, '../node_modules'));
+  compileRelease(stage);
 }

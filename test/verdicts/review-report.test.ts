@@ -1,7 +1,7 @@
 // Prints every rule's finding. After a change, run this file with --update and read the diff.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { readStableLines } from '../../scripts/previous/stable-lines.mjs';
+import { readStableLines } from '../support/manual/stable-lines.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { REVIEW_RULES } from '../../src/verdicts/review/review.js';
 import { formatReview } from '../../src/verdicts/review-report.js';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readStableLines } from '../../scripts/previous/stable-lines.mjs';
+import { readStableLines } from '../support/manual/stable-lines.js';
 import { ENCRYPT, runScript, seedRole } from '../support/aws/role-project.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

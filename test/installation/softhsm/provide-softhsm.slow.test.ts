@@ -21,7 +21,7 @@ const UTIL = '/usr/bin/softhsm2-util';
 const isDebian = existsSync('/usr/bin/apt-get') && existsSync(USUAL);
 const LIBRARY = isDebian ? realpathSync(USUAL) : '';
 const LIBCRYPTO = join(dirname(dirname(LIBRARY)), 'libcrypto.so.3');
-/** With `--previous`, the packages are in another checkout, which may be in the hidden /tmp too. */
+/** The packages may be linked from another checkout, which may be in the hidden /tmp too. */
 const CHECKOUT = [packageFile('.'), realpathSync(packageFile('node_modules'))];
 
 function write(path: string, content: string | Buffer): void {

@@ -1,0 +1,2 @@
+# The last release's tests that fail with today's build. DESIGN.md explains the fields.
+[]

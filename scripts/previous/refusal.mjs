@@ -1,2 +1,0 @@
-/** A reason why the run cannot start, which is shown without a stack trace. */
-export class Refusal extends Error {}
