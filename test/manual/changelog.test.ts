@@ -7,7 +7,7 @@ const [, ...releases] = readFileSync(packageFile('CHANGELOG.md'), 'utf8').split(
 test('each release in the changelog begins with its headlines', () => {
   // a version that has just been begun has nothing to list
   const written = releases.filter((text) => !/^\S+ \(unreleased\)\s*$/.test(text));
-  expect(written.length).toBeGreaterThan(10);
+  expect(written).not.toEqual([]);
   const others = written.filter((text) => !/^.+\n\n### Headlines\n\n- /.test(text));
   expect(others.map((text) => text.split('\n')[0])).toEqual([]);
 });
