@@ -107,7 +107,7 @@ describe('the checks find', () => {
 
   test.each([
     [`key-store connect ${value} --reset-pasword\``, '--reset-pasword is unknown'],
-    [`hsm add\` + formatOptions({ az, zones: 1 })`, '--zones is unknown'],
+    [`hsm add\` + formatOptions({ zone, zones: 1 })`, '--zones is unknown'],
     [`hsm start ${value} ${value}\``, 'too many arguments'],
     [`hsm ${value} ${value}\``, 'there is no such command'],
     [`backup create --cluster --skip-lost\``, '--cluster needs a value'],

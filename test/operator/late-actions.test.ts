@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Metrics } from '../../src/audit/metrics.js';
+import { readVersion } from '../../src/core/package-file.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { findHome } from '../../src/home/find-home.js';
 import { OperatorServer } from '../../src/operator/server.js';
@@ -13,7 +14,7 @@ test('an action is refused until its service has started', async () => {
   mkdirSync(dirname(home.operatorSocket), { recursive: true, mode: 0o700 });
   using _runtime = { [Symbol.dispose]: () => rmSync(home.runtime, { recursive: true }) };
   await using admin = new OperatorServer({
-    handlers: {},
+    handlers: { Version: async () => ({ version: readVersion() }) },
     metrics: {} as Metrics,
     log: silentLog(),
   });

@@ -21,7 +21,7 @@ export const changeHsm = (verb: keyof typeof HSM_CHANGES, id: string): Action =>
 export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string): Action {
   const params = { az, cluster: isOwn ? undefined : id };
   return defineAction(
-    sh`keyspan hsm add` + formatOptions({ az, cluster: params.cluster }),
+    sh`keyspan hsm add` + formatOptions({ zone: az, cluster: params.cluster }),
     'HsmAdd',
     params,
   );

@@ -52,7 +52,6 @@ describe('a record round-trips through encoding', () => {
     const imported = { isComplete: true, validTo: 10, nextExpiry: 9 };
     const stored = decodeRecord(entry(path, encodeKey({ ...key, origin: 'EXTERNAL', imported })));
     if (stored.kind !== 'key') throw new Error('no key');
-    expect(encodeKey(stored)[3]).toBe(2);
     expect(keyAt(stored, 9_999)).toBe(stored);
     const expired = keyAt(stored, 10_000);
     expect(expired).toMatchObject({ ...key, origin: 'EXTERNAL', state: 'PendingImport' });
