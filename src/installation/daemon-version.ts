@@ -84,7 +84,8 @@ export async function adviseRestart(home: Home, status: InstallationStatus): Pro
   if (!started.isDetached) {
     return 'It runs in a terminal, a container or a service. Restart it there with this version.';
   }
-  return 'A restart keeps your keys, but discards snapshots. Run: keyspan restart';
+  const restart = sh`keyspan restart --home ${home.root}`;
+  return line`A restart keeps your keys, but discards snapshots. Run: ${restart}`;
 }
 
 /** A prerelease counts as its release. */

@@ -26,7 +26,7 @@ import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';
 
 /**
- * The installation's options, named like the flags of `keyspan run` but in camel case
+ * The installation's settings, named like their flags but in camel case
  * (docs/reference/configuration.md). The option `faults` is on by default, whereas the flag
  * `--faults` is off by default. Options for running on several machines, such as `store` and
  * `join`, cause an error. So does an unknown option.

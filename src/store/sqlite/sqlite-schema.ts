@@ -36,8 +36,16 @@ function createTables(db: Database): void {
   insert.run('forgotten', 0);
 }
 
+/**
+ * Deletes the clusters' leases that a killed daemon of 0.13.0 or earlier has left. Releases with
+ * schema 1 also misread the newest records on a token as damage, and now refuse the home instead.
+ */
+function deleteLeases(db: Database): void {
+  db.exec('DELETE FROM entries WHERE lease IS NOT NULL');
+}
+
 /** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
-export const MIGRATIONS: readonly Migration[] = [createTables];
+export const MIGRATIONS: readonly Migration[] = [createTables, deleteLeases];
 
 export const readPragma = (db: Database, name: 'user_version' | 'schema_version'): number =>
   db.prepare<[], Record<string, number>>(`PRAGMA ${name}`).get()?.[name] ?? 0;

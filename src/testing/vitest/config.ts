@@ -19,7 +19,7 @@ type PersistentOption =
   | 'store'
   | 'zone';
 
-/** The options of `keyspan run`, in camel case. Paths are relative to the project's root. */
+/** The installation's settings, and the options below. Paths are relative to the project's root. */
 export interface VitestOptions
   extends Omit<KeyspanOptions, 'seed' | 'clock' | 'faults' | PersistentOption>, RoutingOptions {
   /** the path of a seed file */

@@ -29,7 +29,10 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     case 'missed-failures':
       return `${UNANSWERED}.`;
     case 'unreached-installation':
-      return line`Keyspan could not reach the installation in ${subject} to judge its calls.`;
+      return (
+        line`Keyspan could not reach the installation in ${subject} to judge its calls. ` +
+        'Its daemon may have ended, or have another version.'
+      );
     case 'lost-run':
       return (
         'An inner installation left no record, because it has ' +

@@ -9,6 +9,7 @@ import { packageFile } from '../../../src/core/package-file.js';
 import { openStore } from '../../../src/store/open.js';
 import { DATABASE_FILE } from '../../../src/core/home-paths.js';
 import { openDatabase } from '../../../src/store/sqlite/sqlite-driver.js';
+import { migrate, MIGRATIONS } from '../../../src/store/sqlite/sqlite-schema.js';
 import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
 import {
   brief,
@@ -86,7 +87,7 @@ test('a revision is never used twice, even when all history was compacted', asyn
   expect(await write(store, putOp('d'))).toBe(4);
 });
 
-test("an older release's leases are deleted at the start, in one revision", async () => {
+test('schema 1 loses its leases, and becomes a schema that its releases refuse', async () => {
   const directory = temporaryDirectory();
   const before = await SqliteStore.open(directory);
   await write(before, putOp('lease/1'), putOp('lease/2'));
@@ -94,12 +95,17 @@ test("an older release's leases are deleted at the start, in one revision", asyn
   await before[Symbol.asyncDispose]();
   const db = openDatabase(join(directory, DATABASE_FILE));
   db.exec("UPDATE entries SET lease = 'of a killed daemon' WHERE mod_revision = 1");
+  db.exec('PRAGMA user_version = 1');
   db.close();
-  const store = await open(directory);
+  const store = await SqliteStore.open(directory);
   const range = await store.range('');
   expect(range.entries.map((entry) => entry.key)).toEqual(['kept']);
-  const batches = await readThrough(await store.watch('', 2), range.revision);
-  expect(brief(batches)).toEqual(['3-lease/1', '3-lease/2']);
+  await store[Symbol.asyncDispose]();
+  const migrated = openDatabase(join(directory, DATABASE_FILE));
+  expect(() => migrate(migrated, MIGRATIONS.slice(0, 1))).toThrow(
+    expect.objectContaining({ code: 'StoreVersion' }),
+  );
+  migrated.close();
 });
 
 test('an entry that was read together with a change to it is not remembered', async () => {
