@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { Command as BaseCommand, Option } from 'commander';
 import { expandTilde } from '../core/home-paths.js';
-import { takesPath } from '../terminal/dropped-files.js';
+import { takesPath } from '../terminal/repeated-files.js';
 import { STANDARD_OUTPUT } from '../terminal/file-target.js';
 
 /**

@@ -18,7 +18,7 @@ import {
 } from '../terminal/output.js';
 import { applyClientFolderRule } from './client-folder-rule.js';
 import { setAdvisedHome } from '../terminal/advised-home.js';
-import { warnOfDroppedFiles } from '../terminal/dropped-files.js';
+import { refuseRepeatedFiles } from '../terminal/repeated-files.js';
 
 /**
  * Runs one command line. The module of a command is loaded only when needed.
@@ -45,7 +45,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     current = command;
     errorStyle.command += ` ${command.name()}`;
   });
-  warnOfDroppedFiles(program);
+  refuseRepeatedFiles(program);
   const findHomeOption = (): string | undefined =>
     current.optsWithGlobals<{ home?: string }>().home;
   program.hook('preAction', () => {

@@ -2,6 +2,7 @@ import { json } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import { isAccount } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
+import { requireLogLevel } from '../core/logs/log.js';
 import { readVariable } from '../core/processes/environment.js';
 import { newHome, type Home } from '../core/home-paths.js';
 import { readPasswordCost } from '../core/cryptography/password-cost.js';
@@ -11,14 +12,8 @@ import { findOwnService } from '../home/service.js';
 import { requireWatchSupport } from '../native-files/watch-support.js';
 import type { StartSettings } from '../protocol/keyspan/operator.js';
 import { FLAGS } from '../settings/flags.js';
-import { readSettings, type Source } from '../settings/read-settings.js';
-import {
-  ALL_SETTINGS,
-  nameVariable,
-  SETTINGS,
-  type SettingName,
-  type Settings,
-} from '../settings/settings.js';
+import { readSettings, type Source, type Sources } from '../settings/read-settings.js';
+import { ALL_SETTINGS, nameVariable, SETTINGS, type Settings } from '../settings/settings.js';
 import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
 import { isFreshCopy } from '../home/home-processes.js';
 
@@ -29,8 +24,7 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly isCopy?: boolean;
   /** for a trial start, which cannot open the store: what the running daemon has there */
   readonly stored?: {
-    /** the address of the HSMs, if each has a port of its own */
-    readonly hsmBind: string | undefined;
+    readonly eniMode: string | undefined;
     /** whether the root user's access key is not the well-known one */
     readonly hasOwnKey: boolean;
   };
@@ -44,10 +38,7 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly pkcs11ProfileGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
-  /** the settings that a variable has given */
-  readonly fromVariables: readonly string[];
-  /** about the variables that were ignored */
-  readonly warnings: readonly string[];
+  readonly sources: Sources;
   /** for `up --recover --backup-file` */
   readonly backupFile?: ExportedBackup | undefined;
   /** for `keyspan restart` */
@@ -60,15 +51,13 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   const home = newHome(values['home'] as string | undefined);
   // the HSMs read this themselves, but validate it here before anything is created
   readPasswordCost();
+  requireLogLevel();
   const flags = FLAGS.filter(({ long }) => long in values).map(
     ({ name, long, type, default: unset }) =>
       [name, type.kind === 'switch' ? !unset : values[long]] as const,
   );
   const config = (values['settings'] as string | undefined) ?? home.config;
-  const { settings, sources, warnings } = await readSettings(
-    { ...home, config },
-    Object.fromEntries(flags),
-  );
+  const { settings, sources } = await readSettings({ ...home, config }, Object.fromEntries(flags));
   const { accessKeyId, secretAccessKey, ...others } = settings;
   const { requestQuotas } = settings.kms;
   if (typeof requestQuotas === 'object' && !areValidQuotas(requestQuotas)) {
@@ -87,10 +76,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   };
   const softhsm = settings.softhsm || settings.module !== undefined;
   if (softhsm) requireWatchSupport(settings.module);
-  const fromVariables = Object.entries(sources).flatMap(([name, source]) =>
-    source === 'variable' ? name : [],
-  );
-  const given = { softhsm, hsmsGiven, bindGiven, pkcs11ProfileGiven, fromVariables, warnings };
+  const given = { softhsm, hsmsGiven, bindGiven, pkcs11ProfileGiven, sources };
   // other users can read a process's arguments, so the passphrase comes through a pipe
   const backupFile =
     'backup-on-stdin' in values ? exportedBackup(await json(process.stdin)) : undefined;
@@ -101,7 +87,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     home,
     isCopy: isFreshCopy(home),
     stored: {
-      hsmBind: values['hsm-bind'] as string | undefined,
+      eniMode: values['has-mode'] as string | undefined,
       hasOwnKey: 'has-own-key' in values,
     },
     accessKey,
@@ -112,15 +98,16 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
 
 function splitAccount({ account, seed }: Settings): Pick<DaemonConfig, 'account' | 'arnAccount'> {
   if (isAccount(account)) return { account };
-  if (seed === undefined) throw invalidAccount();
+  if (seed === undefined) throw invalidAccount(account);
   return { account: SETTINGS.account.default, arnAccount: account };
 }
 
-export const invalidAccount = (): KeyspanError =>
-  new KeyspanError(
-    'KeyspanConfig',
-    'The setting account must be twelve digits, unless the seed is one of local-kms.',
-  );
+export function invalidAccount(account: string): KeyspanError {
+  const variable = nameVariable('account');
+  const what = readVariable(variable) === account ? `variable ${variable}` : 'setting account';
+  const message = `The ${what} must be twelve digits, unless the seed is one of local-kms.`;
+  return new KeyspanError('KeyspanConfig', message);
+}
 
 /** The variables that change what a daemon does, except those that hold secrets. */
 const VARIABLES = [
@@ -131,10 +118,7 @@ const VARIABLES = [
   ...ALL_SETTINGS.flatMap(({ variable, secret }) => (variable && !secret ? variable : [])),
 ];
 
-function listOrigins(
-  settings: Settings,
-  sources: Partial<Record<SettingName, Source>>,
-): Omit<StartSettings, 'isDetached'> {
+function listOrigins(settings: Settings, sources: Sources): Omit<StartSettings, 'isDetached'> {
   const pick = (source: Source): Record<string, unknown> => {
     const found = ALL_SETTINGS.filter(({ name, secret }) => !secret && sources[name] === source);
     return Object.fromEntries(found.map(({ name }) => [name, settings[name]]));
@@ -156,7 +140,7 @@ function listOrigins(
 function parseArguments(argv: readonly string[]): Record<string, unknown> {
   const options: Record<string, { type: 'string' | 'boolean'; multiple?: boolean }> = {};
   // main.ts reads the two file descriptors, and --check
-  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'hsm-bind']) {
+  for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'has-mode']) {
     options[long] = { type: 'string' };
   }
   for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key']) {

@@ -9,6 +9,8 @@ import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, readLastStart, saveLastStart } from '../settings/last-start.js';
 import { warnOfMisspelledVariables } from '../settings/variables.js';
+import type { Seed } from '../operator/seeds/seed-file.js';
+import { decodeLocation, LOCATION_KEY } from '../store/location.js';
 import { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import type { DaemonConfig } from './config.js';
@@ -16,9 +18,10 @@ import type { DaemonContext, DaemonState } from './context.js';
 import { CallFaults } from '../operator/faults/call-faults.js';
 import { openAudit } from './home/audit-log.js';
 import { requireRecords } from './home/authorities.js';
+import { requireFixedSettings } from './home/fixed-settings.js';
 import { readAwsPartition } from './home/installation.js';
 import { SocketKeeper } from './home/socket-keeper.js';
-import { warnOfMachineVariables, type OpenedHome } from './open-home.js';
+import type { OpenedHome } from './open-home.js';
 import { ProxyMonitors } from './kms/proxy-monitors.js';
 import { OperatorClock } from './operator-clock.js';
 import { ProgramFiles } from './program-files.js';
@@ -72,12 +75,23 @@ const createFaults = (config: DaemonConfig, events: Events, store: Store): CallF
     isWatching: config.softhsm,
   });
 
-const listWarnings = (config: DaemonConfig, isShared: boolean): string[] => [
-  ...warnOfMisspelledVariables(),
-  ...config.warnings,
-  ...warnOfMutualTls(config),
-  ...(isShared ? [] : warnOfMachineVariables(config)),
-];
+async function checkStore(store: Store, config: DaemonConfig): Promise<void> {
+  if (!store.isShared) await requireRecords(store, config.home);
+  await requireFixedSettings(store, config);
+}
+
+/** Adds the profile that a seed's tokens select, and the etcd that the home remembers. */
+async function completeConfig(
+  config: DaemonConfig,
+  { local, seed }: { local: Store; seed: Seed | undefined },
+): Promise<DaemonConfig> {
+  const location = decodeLocation(await local.get(LOCATION_KEY));
+  return {
+    ...config,
+    ...(location && { store: location.url }),
+    ...(seed?.tokens?.length && { pkcs11Profile: 'softhsm' }),
+  };
+}
 
 function listStartWarnings(
   notices: readonly string[],
@@ -121,14 +135,14 @@ export async function startDaemon(
   try {
     if ('error' in parts) throw parts.error;
     const { key, store, local, seed } = parts;
-    if (!store.isShared) await requireRecords(store, config.home);
+    await checkStore(store, config);
     setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
     const clock = cleanup.use(await OperatorClock.open(store));
     const audit = cleanup.use(await openAudit({ home: config.home, store: local, sealer, log }));
     const events = new Events(audit, clock);
     const context: DaemonContext = {
-      config: seed?.tokens?.length ? { ...config, pkcs11Profile: 'softhsm' } : config,
+      config: await completeConfig(config, parts),
       version: readVersion(),
       program: new ProgramFiles(),
       log,
@@ -144,7 +158,7 @@ export async function startDaemon(
       waits: config.requireWaits ? new RequiredWaits() : undefined,
       permissions: new PermissionLog(),
       announce: createAnnouncer(log, tellOwner),
-      warnings: listWarnings(config, store.isShared),
+      warnings: [...warnOfMisspelledVariables(), ...warnOfMutualTls(config)],
       recoveryChanges,
       leniencies: config.closingLine ? countLeniencies(events) : undefined,
       faults: createFaults(config, events, store),

@@ -80,7 +80,7 @@ async function loadSeed(path: string, { arnAccount, standIn }: DaemonConfig): Pr
   const { readSeed, readSeedLeniently } = await import('../operator/seeds/seed-file.js');
   const seed = await (standIn === 'local-kms' ? readSeedLeniently(path) : readSeed(path));
   if (arnAccount === undefined) return seed;
-  if (!seed.isOfLocalKms) throw invalidAccount();
+  if (!seed.isOfLocalKms) throw invalidAccount(arnAccount);
   return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };
 }
 
@@ -144,17 +144,11 @@ async function openRecords(
     return await openByInvitation(config, config.join, home);
   }
   const store = await openHomeStore(config, home);
-  const given = MACHINE_SETTINGS.find(
-    (name) => config[name] !== undefined && !config.fromVariables.includes(name),
-  );
+  const given = MACHINE_SETTINGS.find((name) => config[name] !== undefined);
   if (store.isShared || given === undefined) return store;
-  throw new KeyspanError('KeyspanConfig', `--${given} is for several machines, and needs --store.`);
+  const isVariable = config.sources[given] === 'variable';
+  const what = isVariable ? `The variable ${nameVariable(given)}` : `--${given}`;
+  throw new KeyspanError('KeyspanConfig', `${what} is for several machines, and needs --store.`);
 }
 
 const MACHINE_SETTINGS = ['advertise', 'shared', 'zone', 'machine'] as const;
-
-/** For a home without etcd. A script may have set these variables for another home. */
-export const warnOfMachineVariables = ({ fromVariables }: DaemonConfig): string[] =>
-  MACHINE_SETTINGS.filter((name) => fromVariables.includes(name)).map(
-    (name) => `Warning: the variable ${nameVariable(name)} needs --store. It is ignored.`,
-  );

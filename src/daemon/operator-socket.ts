@@ -37,6 +37,7 @@ import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../verdicts/recorder/permissions/roles.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
 import type { NameLost } from '../operator/diagnosis/key-troubles.js';
+import { equalConstantTime } from '../core/bytes.js';
 import { discardHandlers } from '../operator/discard-actions.js';
 import { recoverRunning } from './clusters/recover-tokens.js';
 import { describeHomeChange } from './home/home-watch.js';
@@ -123,6 +124,11 @@ export const daemonHandlers = (
     Version: async () => ({ version }),
     Status: status,
     StartSettings: async () => config.startedWith,
+    SecretCompare: async ({ secret }) => ({
+      differs:
+        config.pkcs11Port !== undefined &&
+        !equalConstantTime(Buffer.from(secret), Buffer.from(config.pkcs11Secret ?? '')),
+    }),
     AuditHead: async () => {
       await events.flushed();
       return events.auditHead;
@@ -144,7 +150,7 @@ export async function listenForOperator(
   operator: OperatorServer,
   clusters: ServedClusters['clusters'],
 ): Promise<void> {
-  const { config, log, cleanup, sockets, endpoints, warnings, ending } = context;
+  const { config, log, cleanup, sockets, endpoints, ending } = context;
   const { metrics } = context.events;
   const inflight = (): number => endpoints.reduce((sum, one) => sum + (one.inflight ?? 0), 0);
   metrics.addSource(() => clusterMetrics(clusters.all));
@@ -155,9 +161,7 @@ export async function listenForOperator(
   cleanup.use(operator);
   if (config.metricsPort !== undefined) {
     const server = new MetricsServer(metrics, log);
-    const url = await listenOnConfiguredPort({ config, warnings }, 'metricsPort', (port) =>
-      server.listen(port),
-    );
+    const url = await listenOnConfiguredPort(context, 'metricsPort', (port) => server.listen(port));
     endpoints.push({ urls: { metrics: url } });
     cleanup.use(server);
   }

@@ -52,8 +52,9 @@ export async function collectStatus(
     Promise.all(others.map(describeCluster)),
     countActiveFaults(context, hsms),
   ]);
-  // a home keeps the ENI mode of its first start
-  const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode };
+  // a home keeps the ENI mode and the account of its first start
+  const account = config.arnAccount ?? cluster?.account ?? config.account;
+  const values: Record<string, unknown> = { ...config, eniMode: hsms.block.mode, account };
   const shown = ALL_SETTINGS.filter(({ secret }) => !secret);
   const change = describeHomeChange();
   // HSMs may be down while the daemon starts or stops, and lack a changed home's keys

@@ -23,7 +23,7 @@ export async function tryStart(config: DaemonConfig): Promise<void> {
   await loadKey(config);
   await prepareSeed(config);
   await locatePkcs11Port(config);
-  for (const address of listBoundAddresses(config)) await requireAddress(address);
+  if (usesBind(config)) await requireAddress(config.bind);
   readAttestationRoots(config.attestationRoots);
   readIdentity('keyStore', config.keyStoreCertificate, config.keyStorePrivateKey);
   if (config.keyStoreCa !== undefined) readCaSetting('keyStoreCa', config.keyStoreCa);
@@ -33,12 +33,10 @@ export async function tryStart(config: DaemonConfig): Promise<void> {
 }
 
 /** A start can do without `bind` if it has nothing to offer there. */
-function listBoundAddresses(config: DaemonConfig): Set<string> {
-  const { bind, bindGiven, stored, xksPort, pkcs11Port } = config;
-  const hasListener = xksPort !== undefined || pkcs11Port !== undefined || servesAwsOnBind(config);
-  const addresses = new Set(hasListener ? [bind] : []);
-  if (stored?.hsmBind !== undefined) addresses.add(bindGiven ? bind : stored.hsmBind);
-  return addresses;
+function usesBind(config: DaemonConfig): boolean {
+  const { stored, xksPort, pkcs11Port } = config;
+  if (stored?.eniMode === 'ports') return true;
+  return xksPort !== undefined || pkcs11Port !== undefined || servesAwsOnBind(config);
 }
 
 function servesAwsOnBind(config: DaemonConfig): boolean {

@@ -14,7 +14,6 @@ import { LIMITS } from '../core/limits.js';
 import { readIdentity, signalUnlessGone } from '../core/processes/process-identity.js';
 import { removeWatchFolder } from '../core/pkcs11-libraries/softhsm-library.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
-import { PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import {
@@ -110,7 +109,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { projectSettings, fromVariables = {}, inheritance, ...given }: EphemeralOptions,
+    { projectSettings, inheritance, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -119,7 +118,6 @@ export class EphemeralInstallation implements AsyncDisposable {
     const options = {
       port: 0,
       ...given,
-      ...leavePortsToVariables(given, fromVariables),
       ...(await selectProfile(tokens, this.home, given)),
       ...(seed && { seed: seed.path }),
       ephemeral: true,
@@ -141,9 +139,8 @@ export class EphemeralInstallation implements AsyncDisposable {
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createClientFolder();
     await inheritance?.afterStart({ home: this.home, status }, given.hsms);
-    // the variables describe the token that was seeded last
-    if (inheritance && seed && status.tokens)
-      await callLongRunning(this.home, 'Seed', { path: seed.path });
+    // the last seed decides the keys' policies, and the token that the variables describe
+    if (inheritance && seed) await callLongRunning(this.home, 'Seed', { path: seed.path });
     await createTokens(tokens, this.home);
     warnOnce(warnOfFipsMode(status));
     this.#isRedirecting = answersForSoftHsm(status);
@@ -226,14 +223,6 @@ export class EphemeralInstallation implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }
-}
-
-/** A flag insists on its port. The daemon takes another one if only a variable asks for it. */
-function leavePortsToVariables(given: DaemonOptions, variables: DaemonOptions): DaemonOptions {
-  const left = PORT_FLAGS.filter(
-    ({ option }) => given[option] && given[option] === variables[option],
-  );
-  return Object.fromEntries(left.map(({ option }) => [option, undefined]));
 }
 
 function createClientFolder(): string {

@@ -1,7 +1,7 @@
-// The settings that a project checks in, for `run`, `check`, `drill` and the kits.
+// The settings that a project checks in, for every temporary installation.
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { isKeyspanError, KeyspanError, rewordError } from '../core/errors.js';
+import { KeyspanError, rewordError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { newHome, type Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
@@ -9,7 +9,6 @@ import { FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { readSettingVariables } from '../settings/variables.js';
 import { DaemonFile } from './daemon-file.js';
 import { note } from '../terminal/output.js';
-import { warnOnce } from '../terminal/warn-once.js';
 
 export const PROJECT_FILE = 'keyspan.config.yaml';
 const STRAY_FILES = [
@@ -27,11 +26,6 @@ export interface ProjectOptions {
    * @internal
    */
   readonly projectSettings?: Readonly<Record<string, unknown>>;
-  /**
-   * the options that no flag has given, but a variable
-   * @internal
-   */
-  readonly fromVariables?: DaemonOptions;
 }
 
 export const findProjectFile = (): string | undefined =>
@@ -71,17 +65,16 @@ export const listGivenFlags = (options: DaemonOptions): typeof FLAGS =>
 /** The options that the variables give, unless a flag overrides them. */
 export function readVariableOptions(options: DaemonOptions): DaemonOptions {
   const flags = listGivenFlags(options).map(({ name, option }) => [name, options[option]]);
-  const { values, warnings } = readSettingVariables(Object.fromEntries(flags) as object);
-  warnings.forEach(warnOnce);
+  const values = readSettingVariables(Object.fromEntries(flags) as object);
   const given = FLAGS.filter(({ name, help }) => help !== undefined && name in values);
   return Object.fromEntries(given.map(({ name, option }) => [option, values[name]]));
 }
 
 /** The daemon reads the variables too, but a run must know what they ask for. */
-export function addVariables<T extends DaemonOptions>(options: T): T & ProjectOptions {
-  const added = readVariableOptions({ ...options, ephemeral: true });
-  return { ...options, ...added, fromVariables: added };
-}
+export const addVariables = <T extends DaemonOptions>(options: T): T => ({
+  ...options,
+  ...readVariableOptions({ ...options, ephemeral: true }),
+});
 
 /**
  * Adds the variables and then the project's settings to the options, which override them.
@@ -92,39 +85,49 @@ export async function addProjectSettings<T extends DaemonOptions>(
   home?: string,
 ): Promise<T & ProjectOptions> {
   const options = addVariables(given);
-  for (const name of listStrayFiles(home)) {
-    note(`Warning: ./${name} is not read. A project's settings go in ${PROJECT_FILE}.`);
-  }
-  const path = findProjectFile();
-  if (path === undefined) return options;
-  const projectSettings = await readProjectFile(path);
-  note(line`Using the settings in ${relative('.', path)}.`);
+  const projectSettings = await readProjectSettings(home);
+  if (projectSettings === undefined) return options;
   const merged = { ...options } as Record<string, unknown>;
   for (const { name, option, help } of FLAGS) {
     if (help === undefined || !(name in projectSettings)) continue;
     merged[option] ??= projectSettings[name];
-    delete projectSettings[name];
+    // the command line fills in a switch that is on by default, so `false` stays in the file
+    if (projectSettings[name] !== false) delete projectSettings[name];
   }
   return { ...(merged as T), projectSettings };
 }
 
+/**
+ * Reads the project's file, if there is one, and says so.
+ * @param home the folder of `--home`
+ * @throws KeyspanError KeyspanConfig with a message that names the file
+ */
+export async function readProjectSettings(
+  home: string | undefined,
+): Promise<Record<string, unknown> | undefined> {
+  const path = findProjectFile();
+  for (const name of listStrayFiles(home)) {
+    const message = `./${name} is not read. A project's settings go in ${PROJECT_FILE}.`;
+    // the other names may be those of a home's settings, a workflow or a manifest
+    if (name.startsWith('keyspan.config.')) throw new KeyspanError('KeyspanConfig', message);
+    note(`Warning: ${message}`);
+  }
+  if (path === undefined) return undefined;
+  const settings = await readProjectFile(path);
+  note(line`Using the settings in ${relative('.', path)}.`);
+  return settings;
+}
+
 /** Its paths are relative to the file. */
 export async function readProjectFile(path: string): Promise<Record<string, unknown>> {
-  const { readSettings } = await import('../settings/read-settings.js');
-  const { settings, sources } = await readSettings(
-    { ...newHome(dirname(path)), config: path },
-    { ephemeral: true },
-  ).catch((error: unknown) => {
-    const isPlaced = ({ message, detail }: KeyspanError): boolean =>
-      message.startsWith(path) || detail?.kind === 'invalid-variable';
-    if (isKeyspanError(error) && !isPlaced(error)) {
-      rewordError(error, (message) => line`${path}: ${message}`);
-    }
-    throw error;
-  });
-  const isInFile = ([name]: [string, unknown]): boolean =>
-    sources[name as keyof typeof sources] === 'file';
-  return Object.fromEntries(Object.entries(settings).filter(isInFile));
+  const { readFileSettings } = await import('../settings/read-settings.js');
+  try {
+    return await readFileSettings({ ...newHome(dirname(path)), config: path });
+  } catch (error) {
+    throw rewordError(error, (message) =>
+      message.startsWith(path) ? message : line`${path}: ${message}`,
+    );
+  }
 }
 
 /** A file for the daemon's `--settings`: those of the home, overridden by the project's. */
@@ -136,10 +139,10 @@ export async function writeSettings(home: Home, project: object): Promise<Daemon
   return file;
 }
 
-/** `up` serves more than one project, so its settings do not depend on the current folder. */
+/** For a persistent installation, whose settings do not depend on the current folder. */
 export function warnOfProjectFiles({ root, config }: Home): void {
   const names = [existsSync(PROJECT_FILE) && PROJECT_FILE, ...listStrayFiles(root)];
   for (const name of names) {
-    if (name) note(line`Warning: ./${name} is not read. The settings of up are in ${config}.`);
+    if (name) note(line`Warning: ./${name} is not read. Without --ephemeral, up reads ${config}.`);
   }
 }

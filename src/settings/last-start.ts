@@ -50,14 +50,6 @@ export function describeStart(
   return { options, variables: repeated, secretVariables, service };
 }
 
-/** The ports that a flag or a variable gave the last start. */
-export function listLastPorts(home: Home): number[] {
-  const { options = {}, variables = {} } = readLastStart(home) ?? {};
-  return PORT_FLAGS.map(({ option, variable = '' }) =>
-    Number(options[option] ?? variables[variable]),
-  );
-}
-
 /** Ignores errors, because a daemon must start even on a full disk. */
 export function saveLastStart(home: Home, start: LastStart): void {
   if (!isHomeInPlace()) return;

@@ -15,6 +15,7 @@ import { readSettingVariables, type SettingValues } from './variables.js';
 
 /** Where a value came from. */
 export type Source = 'flag' | 'variable' | 'file' | 'default';
+export type Sources = Partial<Record<SettingName, Source>>;
 
 /**
  * Reads all settings. Flags and environment variables override the home's `keyspan.yaml`, which
@@ -24,20 +25,12 @@ export type Source = 'flag' | 'variable' | 'file' | 'default';
 export async function readSettings(
   home: Home,
   flags: SettingValues,
-): Promise<{
-  settings: Settings;
-  sources: Partial<Record<SettingName, Source>>;
-  warnings: string[];
-}> {
+): Promise<{ settings: Settings; sources: Sources }> {
   if (readTimeoutFactor() === undefined) throw invalid(`${TIMEOUT_FACTOR_RULE}.`);
-  const file: SettingValues = await readSettingsFile(home.config);
-  const unknown = Object.keys(file).filter(
-    (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
-  );
-  if (unknown.length > 0) throw invalid(unknown.map(describeUnknown).join(' '));
-  const { values: variables, warnings } = readSettingVariables(flags, file);
+  const file = await readFileSettings(home);
+  const variables = readSettingVariables(flags);
   const settings: SettingValues = {};
-  const sources: Partial<Record<SettingName, Source>> = {};
+  const sources: Sources = {};
   for (const setting of ALL_SETTINGS) {
     const { name } = setting;
     const candidates = [
@@ -48,7 +41,7 @@ export async function readSettings(
     ] as const;
     const [source, value] = candidates.find(([, given]) => given !== undefined) ?? [];
     if (source === undefined) continue;
-    settings[name] = parseValue(name, setting, value, home);
+    settings[name] = source === 'file' ? value : parseValue(name, setting, value, home);
     sources[name] = source;
   }
   for (const { name, pairedWith } of ALL_SETTINGS) {
@@ -61,7 +54,24 @@ export async function readSettings(
         'To use --require-waits, remove the time scale or give --time-scale 0.',
     );
   }
-  return { settings: settings as Settings, sources, warnings };
+  return { settings: settings as Settings, sources };
+}
+
+/**
+ * Reads only the settings of the home's file.
+ * @throws KeyspanError KeyspanConfig with a message that names the setting
+ */
+export async function readFileSettings(home: Home): Promise<SettingValues> {
+  const file: SettingValues = await readSettingsFile(home.config);
+  const unknown = Object.keys(file).filter(
+    (key) => !ALL_SETTINGS.some(({ name, flagOnly }) => name === key && !flagOnly),
+  );
+  if (unknown.length > 0) throw invalid(unknown.map(describeUnknown).join(' '));
+  const settings: SettingValues = {};
+  for (const setting of ALL_SETTINGS.filter(({ name }) => name in file)) {
+    settings[setting.name] = parseValue(setting.name, setting, file[setting.name], home);
+  }
+  return settings;
 }
 
 const invalid = (message: string, cause?: unknown): KeyspanError =>

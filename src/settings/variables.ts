@@ -3,9 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { statSync, type Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { isAccount, isRegion } from '../core/arn.js';
+import { isRegion } from '../core/arn.js';
 import { isKeyspanError, KeyspanError, rewordError } from '../core/errors.js';
-import { withKind } from '../core/errors/detail.js';
 import { tryOr } from '../core/fallback.js';
 import { readVariable } from '../core/processes/environment.js';
 import { expandTilde } from '../core/home-paths.js';
@@ -14,34 +13,12 @@ import { line } from '../core/text/printable-text.js';
 import { findSimilarName } from '../core/text/similar-name.js';
 import { SchemaError } from '../protocol/schema.js';
 import { port } from './setting-types.js';
-import { ALL_SETTINGS, type NamedSetting, type SettingName } from './settings.js';
+import { ALL_SETTINGS, type SettingName } from './settings.js';
 import type { Setting } from './setting.js';
 
 export type SettingValues = Partial<Record<SettingName, unknown>>;
 
-/** Without these, a test could pass that should fail, or anyone could use the installation. */
-const GUARDS: readonly SettingName[] = [
-  'enforce',
-  'checkPrincipals',
-  's3RequireTls',
-  'fips',
-  'timeScale',
-  'requireWaits',
-  'pkcs11Profile',
-  'recordCalls',
-  'accessKeyId',
-  'secretAccessKey',
-  'pkcs11Secret',
-  'xksClientName',
-];
-/** Their defaults are safe, but the value in `keyspan.yaml` may not be. */
-const ACCESS: readonly SettingName[] = ['auth', 'bind', 'keyStoreAddresses', 'trustServiceHeader'];
-
-/** If such a value were ignored, each machine would start an installation of its own on SQLite. */
-const isMeantForEtcd = ({ name, variable = '' }: NamedSetting): boolean =>
-  name === 'store' && /^[\s'"]*etcd/i.test(readVariable(variable) ?? '');
-
-type Objection = (value: string, all: SettingValues) => string | false;
+type Objection = (value: string, flags: SettingValues) => string | false;
 const findFile = (path: string): Stats | undefined => tryOr(() => statSync(path), undefined);
 const needsFile: Objection = (path) => (findFile(path)?.isDirectory() ?? true) && 'names no file';
 const needsPersistence: Objection = (_, { ephemeral }) =>
@@ -59,7 +36,6 @@ const OBJECTIONS: Partial<Record<SettingName, Objection>> = {
   keyStorePrivateKey: needsFile,
   reports: (path) => findFile(path)?.isDirectory() === false && 'names no folder',
   module: (path) => isOwnModule(path) && "names Keyspan's own module, which needs no watching",
-  account: (id, { seed }) => !isAccount(id) && seed === undefined && 'must be 12 digits',
   bind: (host) => isIP(host) === 0 && !/^[\w.-]+$/.test(host) && 'must be a name or an address',
   pkcs11Group: (name) =>
     !/^\d+$/.test(name) &&
@@ -73,47 +49,22 @@ const OBJECTIONS: Partial<Record<SettingName, Objection>> = {
 };
 
 /**
- * Reads the variables that no flag overrides. A script may use such a name for something else, so
- * a value that cannot be used gets only a warning, wherever it is safe to ignore.
- * @param file the settings that apply in place of a variable
+ * Reads the variables that no flag overrides.
  * @throws KeyspanError KeyspanConfig with a message that names the variable
  */
-export function readSettingVariables(
-  flags: SettingValues,
-  file: SettingValues = {},
-): { values: SettingValues; warnings: string[] } {
+export function readSettingVariables(flags: SettingValues): SettingValues {
   const values: SettingValues = {};
-  const warnings: string[] = [];
-  const ignore = (setting: NamedSetting, problem: string): void => {
-    const { name, default: standard } = setting;
-    const wouldOpen = ACCESS.includes(name) && (file[name] ?? standard) !== standard;
-    const wouldMissEtcd = flags.ephemeral !== true && isMeantForEtcd(setting);
-    if (GUARDS.includes(name) || wouldOpen || wouldMissEtcd)
-      throw new KeyspanError('KeyspanConfig', problem, withKind('invalid-variable'));
-    warnings.push(`Warning: ${problem.charAt(0).toLowerCase()}${problem.slice(1)} It is ignored.`);
-    delete values[name];
-  };
   const open = ALL_SETTINGS.filter(({ name }) => flags[name] === undefined);
   for (const setting of open) {
-    try {
-      const value = readSettingVariable(setting);
-      if (value !== undefined) values[setting.name] = value;
-    } catch (error) {
-      if (!isKeyspanError(error)) throw error;
-      ignore(setting, error.message);
-    }
+    const value = readSettingVariable(setting);
+    if (value !== undefined) values[setting.name] = value;
   }
-  const all = (): SettingValues =>
-    Object.fromEntries(
-      ALL_SETTINGS.map(({ name }) => [name, flags[name] ?? values[name] ?? file[name]]),
-    );
-  // the account depends on the seed, which comes later in the table
-  for (const setting of open.filter(({ name }) => name in values).toReversed()) {
-    const problem = OBJECTIONS[setting.name]?.(String(values[setting.name]), all());
-    if (problem) ignore(setting, `The variable ${setting.variable} ${problem}.`);
+  for (const { name, variable } of open.filter((setting) => setting.name in values)) {
+    const problem = OBJECTIONS[name]?.(String(values[name]), flags);
+    if (problem) throw new KeyspanError('KeyspanConfig', `The variable ${variable} ${problem}.`);
   }
   const region = 'zone' in values && !flags.region && findRegion(readVariable(ZONE));
-  return { values: { ...(region && { region }), ...values }, warnings };
+  return { ...(region && { region }), ...values };
 }
 
 const ZONE = ALL_SETTINGS.find(({ name }) => name === 'zone')?.variable ?? '';

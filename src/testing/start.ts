@@ -2,7 +2,6 @@ import { resolve } from 'node:path';
 import {
   addSeedAndTokens,
   JoinedInstallation,
-  listUnmetFlags,
   type RunningInstallation,
 } from '../installation/joining.js';
 import type { InnerKind } from '../installation/nested-runs/nesting-rule.js';
@@ -11,7 +10,16 @@ import {
   readOuterCommands,
   type OuterCommands,
 } from '../installation/nested-runs/outer-commands.js';
-import { note } from '../terminal/output.js';
+import { callOperator } from '../installation/operator-client.js';
+import { findProjectFile, readProjectFile } from '../installation/project-settings.js';
+import {
+  collectValues,
+  formatLabels,
+  isOverridden,
+  listUnmet,
+  listWanted,
+  type WantedSetting,
+} from '../installation/wanted-settings.js';
 import { installTemporaryClient } from '../cloudhsm-client/temporary-client.js';
 import {
   EphemeralInstallation,
@@ -107,22 +115,40 @@ async function prepare(
   return keyspan;
 }
 
-/** Joins a plain `keyspan run`, and warns of the options that it is too late for. */
+/**
+ * Joins a plain `keyspan run` or an `up --ephemeral`.
+ * @throws KeyspanError KeyspanUsage if that lacks a setting of the kit
+ */
 export async function joinKeyspan(
   outer: RunningInstallation,
   options: EphemeralOptions,
 ): Promise<Keyspan> {
-  const unmet = listUnmetFlags(outer.status, options);
-  if (unmet.length > 0) {
-    const what = `the tests use the installation of the surrounding keyspan command`;
-    const message = `${what}. Give ${unmet.join(', ')} to that command, or add --separate.`;
-    // runners hide the warnings of passing tests, and these would pass what AWS refuses
-    if (options.fips && unmet.includes('--fips'))
-      throw new KeyspanError('KeyspanUsage', `FIPS mode is off, because ${message}`);
-    if (options.enforce && unmet.includes('--enforce'))
-      throw new KeyspanError('KeyspanUsage', `AWS's rules are not enforced, because ${message}`);
-    note(`Warning: ${message}`);
+  const wanted = await listKitSettings(outer, options);
+  const unmet = formatLabels(await listUnmet(wanted, outer));
+  if (unmet !== '') {
+    const message =
+      'The tests use the installation of the surrounding keyspan command, ' +
+      `which differs in ${unmet}. ` +
+      'Give that command the same settings, or add --separate to the options of the kit.';
+    throw new KeyspanError('KeyspanUsage', message);
   }
-  await addSeedAndTokens(outer, options);
+  const { seed } = collectValues(wanted) as { seed?: string };
+  const isApplied = options.seed === undefined && seed === outer.status.settings?.['seed'];
+  await addSeedAndTokens(outer, { ...options, seed: isApplied ? undefined : seed });
   return await Keyspan.at(outer.home);
+}
+
+/** The options of the surrounding command override the variables and the project's file. */
+async function listKitSettings(
+  { home }: RunningInstallation,
+  options: EphemeralOptions,
+): Promise<WantedSetting[]> {
+  const path = findProjectFile();
+  const started = await callOperator(home, 'StartSettings');
+  const { project = path } = readOuterCommands();
+  // a run has turned the settings of its own project into flags
+  const isKept = (setting: WantedSetting): boolean =>
+    (setting.source === 'file' && project !== path) || !isOverridden(setting, started);
+  const wanted = listWanted(options, path === undefined ? {} : await readProjectFile(path));
+  return wanted.filter((setting) => setting.name !== 'hsms' && isKept(setting));
 }

@@ -176,7 +176,7 @@ test('an explicit --bind moves all HSMs, and their certificate follows', MANY_ST
 
   await step('the machine gets another address', async () => {
     await server.run(`keyspan down; ip address del ${SERVER.v4}/24 dev cable`);
-    await expect(server.run('keyspan up --detach')).rejects.toThrow('Choose another with --bind');
+    await expect(server.run('keyspan restart')).rejects.toThrow('Choose another with --bind');
     await server.run(`keyspan up --detach --bind ${SERVER.v6}`);
     await expect.poll(listHosts).toEqual(new Set([`[${SERVER.v6}]`]));
     await useLocally();
@@ -185,8 +185,8 @@ test('an explicit --bind moves all HSMs, and their certificate follows', MANY_ST
     expect(await client.run(`${verified} '${url?.replace('wss', 'https')}'`)).toContain('Upgrade');
   });
 
-  await step('loopback closes them, also for later starts', async () => {
-    await server.run('keyspan restart --bind 127.0.0.1; keyspan down');
+  await step('a start without --bind closes them', async () => {
+    await server.run('keyspan down');
     expect(await server.run('keyspan up --detach')).toContain('other machines can reach nothing');
     await server.run('keyspan hsm add');
     expect(await listHosts()).toEqual(new Set(['127.0.0.1']));

@@ -58,8 +58,8 @@ describe('a permanent home', () => {
     expect(await daemon.down()).toBe(0);
     await daemon.noProcesses();
     expect(existsSync(daemon.home.runtime)).toBe(false);
-    // command-line options do not change an existing cluster
-    const after = await daemon.up({ port, hsms: 5, region: 'eu-west-1' });
+    // the number of HSMs counts only for a new cluster
+    const after = await daemon.up({ port, hsms: 5 });
     expect(after.cluster.id).toBe(before.cluster.id);
     expect(getHsmIds(after)).toEqual(getHsmIds(before));
     expect(after.endpoints).toEqual(before.endpoints);

@@ -47,3 +47,23 @@ test('the kits use them too', async () => {
   );
   expect(stdout, stderr).toBe('eu-central-1\n');
 });
+
+test('up --ephemeral uses them, and compares them with a running installation', async () => {
+  const script = `trap 'keyspan down > /dev/null' EXIT
+    up() { keyspan up --detach --ephemeral --port 0 --region eu-west-1 > /dev/null; }
+    cd test; up; up
+    keyspan key show seeded | grep -o 'arn:aws:kms:[^:]*:[0-9]*' | head -1
+    echo 'enforce: true' > ../keyspan.config.yaml
+    up || echo refused`;
+  const { stdout, stderr } = await inProject(PROJECT, script);
+  expect(stdout, stderr).toBe('arn:aws:kms:eu-west-1:111122223333\nrefused\n');
+  expect(stderr).toContain('differs in enforce in the settings file.');
+});
+
+test('the file can turn off what is on by default', async () => {
+  const { stdout, stderr } = await inProject(
+    { 'keyspan.config.yaml': '{ hsms: 1, closingLine: false }' },
+    'keyspan run -- "$node" "$program" status --json',
+  );
+  expect(JSON.parse(stdout), stderr).toMatchObject({ settings: { closingLine: false } });
+});

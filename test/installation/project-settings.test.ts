@@ -26,12 +26,21 @@ test.each(['keys', 'accounts', 'buckets'])('the section %s is sent to a seed', a
   expect(stderr).toContain(`Unknown setting ${name}. It belongs in a seed`);
 });
 
-test.each(['keyspan.config.yml', 'keyspan.yml', '.keyspan.yaml'])(
-  '%s is not ignored in silence',
-  async (name) => {
-    // the error saves a start
-    const files = { [name]: 'hsms: 1', 'keyspan.config.yaml': 'regoin: x' };
-    const { stderr } = await inProject(files, 'keyspan run true');
-    expect(stderr).toContain(`Warning: ./${name} is not read.`);
+test.each(['run true', 'up --detach --ephemeral'])(
+  '%s refuses a misnamed file',
+  async (command) => {
+    const files = { 'keyspan.config.yml': 'enforce: true' };
+    const { stdout, stderr } = await inProject(files, `keyspan ${command} || echo refused`);
+    expect([stdout, stderr]).toEqual([
+      'refused\n',
+      expect.stringContaining('config.yml is not read.'),
+    ]);
   },
 );
+
+test.each(['keyspan.yml', '.keyspan.yaml'])('%s is not ignored in silence', async (name) => {
+  // the error saves a start
+  const files = { [name]: 'hsms: 1', 'keyspan.config.yaml': 'regoin: x' };
+  const { stderr } = await inProject(files, 'keyspan run true');
+  expect(stderr).toContain(`Warning: ./${name} is not read.`);
+});

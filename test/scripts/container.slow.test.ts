@@ -64,6 +64,15 @@ test('the image serves its seed data and stops cleanly on a read-only file syste
   expect(stdout).toContain('"KeyId": "1234abcd-12ab-34cd-56ef-1234567890ab"');
 });
 
+test("the image's --seed takes the place of /seed.yaml", () => {
+  const { status, stdout, stderr } = contained(`
+    echo 'keys: [{ aliases: [own] }]' > /tmp/own.yaml
+    ${ENTRY} --hsms 1 --auth any --detach --seed /tmp/own.yaml > /dev/null || exit 8
+    keyspan key list; keyspan down`);
+  expect([status, stdout], stderr).toEqual([0, expect.stringContaining('own')]);
+  expect(stdout).not.toContain('1234abcd');
+});
+
 test('a home can be reopened after Kubernetes made its files group-writable', () => {
   const { status, stderr } = contained(`
     serve() {

@@ -11,7 +11,7 @@ const page = readFileSync(packageFile('docs/reference/configuration.md'), 'utf8'
 
 test('each value is reported with its source', async () => {
   const home = newHome(temporaryDirectory());
-  writeFileSync(home.config, 'hsms: 2\nport: invalid\n');
+  writeFileSync(home.config, 'hsms: 2\nport: 2\n');
   expect(await readSettings(home, { port: '1' })).toMatchObject({
     settings: { hsms: 2, port: 1, auth: 'verify' },
     sources: { hsms: 'file', port: 'flag', auth: 'default' },

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
@@ -35,12 +35,6 @@ test("a flag overrides a variable, and Kubernetes' own variable is no port", asy
   expect([hsms, port]).toEqual([2, undefined]);
 });
 
-async function readWithFile(text: string) {
-  const home = newHome(temporaryDirectory());
-  writeFileSync(home.config, text);
-  return await readSettings(home, {});
-}
-
 test.each([
   ['KEYSPAN_PORT', 'localhost:4599'],
   ['KEYSPAN_KMS', 'http://localhost:4599'],
@@ -51,56 +45,34 @@ test.each([
   ['KEYSPAN_REPORTS', 'package.json'],
   ['KEYSPAN_KEY_STORE_CA', 'missing'],
   ['KEYSPAN_PKCS11_GROUP', 'no-such-group'],
-  ['KEYSPAN_ACCOUNT', 'dev'],
   ['KEYSPAN_BIND', '0.0.0.0:8080'],
   ['KEYSPAN_AUTH', 'Bearer abc'],
   ['KEYSPAN_MODULE', packageFile('dist/pkcs11-module/libkeyspan_pkcs11.so')],
-])("a script's own %s=%s changes nothing, and gets a warning", async (name, value) => {
+  ['KEYSPAN_ENFORCE', 'ture'],
+])('%s=%s is an error that names the variable, and not its value', async (name, value) => {
   await provideArtifact('module');
-  const before = await readWithFile('');
   vi.stubEnv(name, value);
-  const { settings, warnings } = await readWithFile('');
-  expect({ ...settings, attestationRoots: '' }).toEqual({
-    ...before.settings,
-    attestationRoots: '',
-  });
-  expect(warnings).toEqual([expect.stringMatching(`^Warning: the variable ${name} .* ignored.$`)]);
-  expect(warnings.join()).not.toContain('abc');
+  await expect(read()).rejects.toThrow(`The variable ${name} `);
+  await expect(read()).rejects.not.toThrow('abc');
 });
 
-test.each([
-  ['KEYSPAN_ENFORCE', 'ture', ''],
-  ['KEYSPAN_PKCS11_PROFILE', 'cloudhms', ''],
-  ['KEYSPAN_AUTH', 'verfiy', 'auth: any'],
-  ['KEYSPAN_BIND', '127.0.0.1:80', 'bind: 0.0.0.0'],
-])('%s=%s is an error, because ignoring it is not safe', async (name, value, file) => {
-  vi.stubEnv(name, value);
-  await expect(readWithFile(file)).rejects.toThrow(`The variable ${name} `);
-});
+test.each(ALL_SETTINGS.filter(({ variable, type }) => variable && type.kind !== 'path'))(
+  'no value of $variable is ignored',
+  async ({ variable = '' }) => {
+    vi.stubEnv(variable, `{${' x'.repeat(200)}`);
+    await expect(read()).rejects.toThrow(`The variable ${variable}`);
+  },
+);
 
 test('a variable that a flag overrides is not read', async () => {
   vi.stubEnv('KEYSPAN_ENFORCE', 'ture');
   expect(await read({ enforce: true })).toMatchObject({ enforce: true });
 });
 
-test.each([
-  'etcd://127.0.0.1:1;127.0.0.1:2',
-  'etcd:2379',
-  'ETCD://127.0.0.1',
-  '"etcd://127.0.0.1"',
-])('KEYSPAN_STORE=%s stops only a start that would have used it', async (value) => {
-  vi.stubEnv('KEYSPAN_STORE', value);
-  await expect(read()).rejects.toThrow('The variable KEYSPAN_STORE is invalid.');
-  expect(await read({ ephemeral: true })).not.toHaveProperty('store');
-  expect(await read({ store: 'etcd://127.0.0.1' })).toHaveProperty('store');
-});
-
-test('a temporary installation leaves out the etcd of another', async () => {
+test('a temporary installation refuses the etcd of another', async () => {
   vi.stubEnv('KEYSPAN_STORE', 'etcd://127.0.0.1:2379');
-  expect([(await read()).store, (await read({ ephemeral: true })).store]).toEqual([
-    expect.any(String),
-    undefined,
-  ]);
+  expect(await read()).toHaveProperty('store');
+  await expect(read({ ephemeral: true })).rejects.toThrow('KEYSPAN_STORE does not apply');
 });
 
 test('no setting has a variable that Keyspan exports to commands', () => {

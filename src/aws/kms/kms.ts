@@ -42,7 +42,8 @@ import type {
 import { repeatResult } from './actions/repeated-request.js';
 import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
-import { explainSize, isSeeded, seedKey, type KeySeed } from './jobs/seeding.js';
+import { planSeed, type SeedOutcome } from './jobs/seed-requests.js';
+import { explainSize, type KeySeed } from './jobs/seeding.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { explainMissingCopies, toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
@@ -254,35 +255,22 @@ export class Kms implements AsyncDisposable {
   }
 
   /**
-   * Creates a seeded key, acting as its account's root. An existing key is left unchanged, and no
-   * audit record is written for it.
+   * Creates a seeded key, or gives it the seed's new policy, acting as its account's root. A key
+   * that stays as it is gets no audit record.
    * @throws KeyspanError with an AWS code, or KeyspanConfig if another key has the id
    */
-  async seedKey(seed: KeySeed, call: Call): Promise<'made' | 'present'> {
-    const parts = this.#parts;
-    if (isSeeded(parts, seed)) return 'present';
-    const action = 'CreateKey';
-    const rules = getDeclaration(action);
-    const caller = { principal: parsePrincipal(rootArn(seed.account)), region: seed.region };
-    const params = { ...seed.params, BypassPolicyLockoutSafetyCheck: true };
-    const request: KmsRequest<'CreateKey'> = {
-      action,
-      rules,
-      params,
-      caller,
-      call,
-      resource: undefined,
-    };
+  async seedKey(seed: KeySeed, call: Call): Promise<SeedOutcome> {
+    const plan = planSeed(this.#parts, seed, call);
+    if (!plan) return 'present';
+    const { request, run, outcome } = plan;
+    const { action, caller } = request;
     const arrival = { action, caller, call, door: SEED, beganMs: monotonic(), request };
     try {
-      // a concurrent request may have created the same key
-      const response = await this.#change(request, async () =>
-        isSeeded(parts, seed) ? undefined : await seedKey(parts, request, seed),
-      ).catch(explainSize);
+      const response = await this.#change(request, run).catch(explainSize);
       if (!response) return 'present';
-      parts.records.settleKey(seed);
+      this.#parts.records.settleKey(seed);
       this.#service.answered(arrival, response);
-      return 'made';
+      return outcome;
     } catch (error) {
       throw this.#service.refused(arrival, error);
     }

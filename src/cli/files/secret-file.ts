@@ -12,6 +12,7 @@ import { decodeLeniently } from '../../core/text/input-pem.js';
 import { InputError } from '../../core/text/input-text.js';
 import {
   findSecretMistake,
+  findSpacingMistake,
   hasEncodedSecret,
   removeHexMarks,
 } from '../../core/text/secret-mistakes.js';
@@ -21,8 +22,6 @@ export interface Reading {
   readonly bytes: Uint8Array;
   /** how the file was read, such as "hex, which gave 32 bytes" */
   readonly summary: string;
-  /** why the bytes may not be the ones that the user meant */
-  readonly warning?: string | undefined;
 }
 
 const NEWLINE_ENDS = [Buffer.from('\r\n'), Buffer.from('\n')];
@@ -54,16 +53,22 @@ export const describeReading = (format: MaterialFormat, { length }: Uint8Array):
 export function readSecret(file: Uint8Array, spec: SecretKeySpec, given?: MaterialFormat): Reading {
   const format = given ?? detectFormat(file, spec);
   const bytes = requireFormat(file, format);
-  const warning =
-    format === 'raw'
-      ? warnOfNewline(bytes, spec)
-      : (warnOfSeveral(file, format, spec) ?? warnOfSpaces(file, format));
-  if (hasSecretLength(bytes, spec)) {
-    return { bytes, summary: describeReading(format, bytes), warning: given ? undefined : warning };
+  const surplus = findSurplus(file, format, spec);
+  if (!hasSecretLength(bytes, spec)) {
+    const found = `${format === 'raw' ? 'it has' : 'its text encodes'} ${bytes.length} bytes`;
+    const cause = surplus ? ` (${surplus})` : '';
+    throw new InputError(`${found}, but the key needs ${describeMaterial(spec)}${cause}`);
   }
-  const found = `${format === 'raw' ? 'it has' : 'its text encodes'} ${bytes.length} bytes`;
-  const cause = warning ? ` (${warning})` : '';
-  throw new InputError(`${found}, but the key needs ${describeMaterial(spec)}${cause}`);
+  // a surplus would have changed the length, which is fixed for AES
+  if (surplus && !given && spec !== 'AES_256') {
+    throw new InputError(`${surplus}. ${adviseOnMistake(format)}`);
+  }
+  return { bytes, summary: describeReading(format, bytes) };
+}
+
+function adviseOnMistake(format: MaterialFormat): string {
+  const secret = format === 'raw' ? 'the secret' : `the secret in ${format}`;
+  return `Correct that. If all of the file is ${secret}, add --format ${format}`;
 }
 
 /** @throws InputError for text that is no secret, or probably not the one that it encodes */
@@ -79,9 +84,8 @@ function detectFormat(file: Uint8Array, spec: SecretKeySpec): MaterialFormat {
   const format = isHexSecret(text) ? 'hex' : 'base64';
   // a mistake would have changed the length, which is fixed for AES
   if (!mistake || (spec === 'AES_256' && hasSecretLength(secret, spec))) return format;
-  const override = `If all of the file is the secret in ${format}, add --format ${format}`;
   const isPrefixed = format === 'base64' && decodeAs(file, 'hex');
-  const advice = isPrefixed ? PREFIX_ADVICE : `Correct that. ${override}`;
+  const advice = isPrefixed ? PREFIX_ADVICE : adviseOnMistake(format);
   throw new InputError(`${mistake}. ${advice}`);
 }
 
@@ -106,40 +110,16 @@ function isText(text: string): boolean {
   return !hasControls && hasEncodedSecret(text);
 }
 
-function warnOfNewline(bytes: Uint8Array, spec: SecretKeySpec): string | undefined {
-  const rest = bytes.subarray(secretLengths(spec).min);
-  if (!NEWLINE_ENDS.some((end) => end.equals(rest))) return undefined;
-  return 'the file ends with a newline, which counts as part of the secret';
-}
-
-/** Two secrets on two lines look the same as one that is wrapped. */
-function warnOfSeveral(
+/** Says why a file that decodes probably has more than one secret and nothing else. */
+function findSurplus(
   file: Uint8Array,
   format: MaterialFormat,
   spec: SecretKeySpec,
 ): string | undefined {
-  const lines = decodeLeniently(file).trim().split(/\s+/);
-  const isWhole = (line: string): boolean =>
-    decodeAs(Buffer.from(line), format)?.length === secretLengths(spec).min;
-  if (lines.length < 2 || !lines.every(isWhole)) return undefined;
-  return `the file may hold ${lines.length} secrets, but they count as one`;
-}
-
-/** Any word is valid base64, so a label becomes part of the secret. */
-function warnOfSpaces(file: Uint8Array, format: MaterialFormat): string | undefined {
-  if (format !== 'base64') return undefined;
-  const index = decodeLeniently(file).split('\n').findIndex(hasIrregularSpaces);
-  if (index < 0) return undefined;
-  return `line ${index + 1} has irregular spaces, and any label in it counts as part of the secret`;
-}
-
-/** Regular groups have one length. The last may be shorter if it has padding, or follows two. */
-function hasIrregularSpaces(line: string): boolean {
-  const [first = 0, ...others] = line
-    .trim()
-    .split(/\s+/)
-    .map(({ length }) => length);
-  const mayEndEarly = others.length > 1 || line.trimEnd().endsWith('=');
-  const mayBeShorter = (at: number): boolean => mayEndEarly && at === others.length - 1;
-  return others.some((length, at) => (mayBeShorter(at) ? length > first : length !== first));
+  const { min } = secretLengths(spec);
+  if (format !== 'raw') {
+    return findSpacingMistake(decodeLeniently(file), { format, usualLength: min });
+  }
+  const rest = file.subarray(min);
+  return NEWLINE_ENDS.some((end) => end.equals(rest)) ? 'it ends with a newline' : undefined;
 }

@@ -1,6 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { KeyspanError, rewordError } from '../../core/errors.js';
-import { readVariable } from '../../core/processes/environment.js';
 import { hasDatabase, isHome } from '../../home/home-contents.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
@@ -9,8 +8,8 @@ import { line } from '../../core/text/printable-text.js';
 import { sh } from '../../core/text/shell-words.js';
 import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS_WITHOUT_RECOVERY, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
-import { describeStart, readLastStart, type LastStart } from '../../settings/last-start.js';
+import { FLAGS_WITHOUT_RECOVERY, type DaemonOptions } from '../../settings/flags.js';
+import { describeStart } from '../../settings/last-start.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
 import type { Command } from '../command.js';
 import {
@@ -26,14 +25,16 @@ import { callAnyVersion, callOperator, findAnyStatus } from '../../installation/
 import { checkRequirements } from '../../installation/requirements.js';
 import { createTokens } from '../../installation/softhsm/create-tokens.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
-import { listTrialArguments } from '../../installation/trial-arguments.js';
+import { listTrialArguments } from './trial-arguments.js';
 import { withStartOptions } from '../start-options.js';
 import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
 import { stop } from './daemon-stop.js';
 import { HomeLock } from '../../home/home-lock.js';
-import { addSeedAndMode, up, type UpOptions } from './up.js';
-import { requireMode } from '../../settings/cluster-mode.js';
-import { isFreshCopy } from '../../home/home-processes.js';
+import { addSeed, up, type UpOptions } from './up.js';
+import { listWanted } from '../../installation/wanted-settings.js';
+import { readFileSettings } from '../../settings/read-settings.js';
+import { findLastStart, inherit } from './last-options.js';
+import { requireChangeable } from './unmet-settings.js';
 import { addHome } from '../../terminal/advised-home.js';
 import { isHomeless } from './homeless-daemon.js';
 
@@ -56,7 +57,7 @@ async function restart(flags: UpOptions): Promise<number> {
   requireOwnHome(before);
   const timeoutMs = startTimeoutMs(flags);
   using heldLock = await HomeLock.take(before, 'restarting', { timeoutMs });
-  const given = { ...addSeedAndMode(flags), heldLock };
+  const given = { ...addSeed(flags), heldLock, detach: true };
   // the previous holder may have moved the sockets
   const home = findHome(given.home);
   const status = await findAnyStatus(home);
@@ -93,35 +94,17 @@ function refuseService(home: Home): void {
   throw new KeyspanError('KeyspanRefused', message + command);
 }
 
-/** Adds the earlier options to those that are given, and the earlier variables to this process. */
-function inherit({ options, variables, secretVariables }: LastStart, given: UpOptions): UpOptions {
-  const missing = secretVariables?.find((name) => readVariable(name) === undefined);
-  if (missing !== undefined) {
-    const message =
-      `The installation was started with ${missing}, which is not saved. ` +
-      'Set it again, or use `keyspan down` and `keyspan up` to go without it.';
-    throw new KeyspanError('KeyspanRefused', message);
-  }
-  // the port that clients now rely on is as good as any
-  for (const { variable = '' } of PORT_FLAGS)
-    if (process.env[variable] === '0' && variable in variables) delete process.env[variable];
-  for (const [name, value] of Object.entries(variables)) process.env[name] ||= value;
-  // without --no-cluster, `cluster` is true rather than unset
-  const cluster = given.cluster !== false && options.cluster !== false;
-  return { ...options, ...given, cluster, detach: true };
-}
-
 /** Starts a daemon that has crashed or was stopped. */
 async function startAgain(home: Home, given: UpOptions): Promise<number> {
   if (existsSync(home.ephemeralMark) && !hasDatabase(home)) {
     const message = 'The installation was ephemeral, so its keys are gone. Use `keyspan up`.';
     throw new KeyspanError('KeyspanRefused', message);
   }
-  const last = readLastStart(home);
+  const last = findLastStart(home);
   if (!last) {
     note('Nothing was running, and there are no earlier options to keep.');
     const isNew = !isHome(home);
-    const code = await up({ ...given, detach: true });
+    const code = await up(given);
     if (isNew && code === EXIT.ok) {
       const undo = sh`keyspan down --delete --home ${home.root}`;
       note(line`Created a new installation in ${home.root}, where there was none.`);
@@ -133,16 +116,7 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
   if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {
     note(addHome('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.'));
   }
-  return await up(inherit(isFreshCopy(home) ? withFreePorts(last) : last, given));
-}
-
-/** The ports of a copy's last start are the original's. */
-function withFreePorts(last: LastStart): LastStart {
-  const used = PORT_FLAGS.filter(
-    ({ option, variable = '' }) => option in last.options || variable in last.variables,
-  );
-  const ports = Object.fromEntries(used.map(({ option }) => [option, 0]));
-  return { ...last, options: { ...last.options, ...ports } };
+  return await up(inherit(last, given));
 }
 
 /**
@@ -156,12 +130,11 @@ async function replaceDaemon(
 ): Promise<number> {
   const previous = await readStartSettings(home);
   requireRestartable(status, previous);
-  requireMode(given.fips, status.cluster);
   const last = describeStart(status, previous);
   using seed = openSeed(given);
   const wanted = { ...inherit(last, given), ...(seed && { seed: seed.path }) };
   const options = { ...wanted, ...(await selectProfile(parseTokens(given), home, wanted)) };
-  const trial = checkStart(home, options, listTrialArguments(status));
+  const trial = checkStart(home, options, status);
   await (seed?.during(trial) ?? trial);
   const tokens = await findKnownTokens(home, status);
 
@@ -197,9 +170,15 @@ function requireRestartable(status: InstallationStatus, { isDetached }: StartSet
 }
 
 /** Has a second daemon read the settings, the passphrase and the files, and then exit. */
-async function checkStart(home: Home, options: UpOptions, args: string[]): Promise<void> {
+async function checkStart(
+  home: Home,
+  options: UpOptions,
+  status: InstallationStatus,
+): Promise<void> {
   try {
+    requireChangeable(listWanted(options, await readFileSettings(home)), status);
     await checkRequirements(home);
+    const args = listTrialArguments(status);
     const { ready } = startDaemon(home, options, { detached: false, args });
     await startWithin(ready, startTimeoutMs(options));
   } catch (error) {

@@ -1,6 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAccount } from '../../core/arn.js';
 import { deadlineIn, hasPassed, pause, waitUntil, type Deadline } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -8,15 +7,17 @@ import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { HomeLock } from '../../home/home-lock.js';
 import { explainKilledDaemon } from '../../home/killed-daemon.js';
-import { findOwnService } from '../../home/service.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { FLAGS } from '../../settings/flags.js';
 import {
+  readProjectSettings,
   readVariableOptions,
   warnOfProjectFiles,
   writeSettings,
 } from '../../installation/project-settings.js';
+import type { SettingValues } from '../../settings/variables.js';
+import type { RunningInstallation } from '../../installation/joining.js';
 import type { Command } from '../command.js';
 import {
   checkEphemeral,
@@ -32,32 +33,15 @@ import type { DaemonFile } from '../../installation/daemon-file.js';
 import type { NestedUp } from '../../installation/nested-runs/replacement.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
-import { ownCommand } from '../../installation/own-command.js';
-import { quoteWord } from '../../core/text/shell-words.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
 import { SEED_EXAMPLE, withStartOptions } from '../start-options.js';
-import { statusText } from '../status-text.js';
-import {
-  printError,
-  EXIT,
-  note,
-  ignoreOutputErrors,
-  print,
-  printJson,
-} from '../../terminal/output.js';
-import {
-  describeDroppedSettings,
-  describeIgnoredFlags,
-  describeIgnoredSettings,
-  describeIgnoredVariables,
-} from './ignored-options.js';
+import { printError, EXIT, note, ignoreOutputErrors } from '../../terminal/output.js';
+import { announce } from './announce.js';
+import { inheritLastStart } from './last-options.js';
 import { notifySystemd, refuseSecondDaemon, warnOfService } from './service-start.js';
-import { warnOnce } from '../../terminal/warn-once.js';
-import { requireMode } from '../../settings/cluster-mode.js';
 import type { BackupFileOptions, OpenBackupFile } from './recovery.js';
 import { findDaemon } from '../../home/home-processes.js';
-import { addHome, addHomeToMessage } from '../../terminal/advised-home.js';
 import { describeLoggedProblems } from './logged-problems.js';
 import { isHomeless } from './homeless-daemon.js';
 
@@ -93,13 +77,14 @@ export function define(program: Command): void {
  * status instead.
  */
 export async function up(flags: UpOptions): Promise<number> {
-  const given = addSeedAndMode(flags);
-  warnOfProjectFiles(findHome(given.home));
+  const given = addSeed(flags);
+  const project = await readProject(given);
   const tokens = parseTokens(given);
-  const profile = await selectProfile(tokens, findHome(given.home), given);
+  const pkcs11Profile = given.pkcs11Profile ?? (project?.pkcs11Profile as string | undefined);
+  const profile = await selectProfile(tokens, findHome(given.home), { ...given, pkcs11Profile });
   using seed = openSeed(given);
   const own = { ...given, ...profile, ...(seed && { seed: seed.path }) };
-  const { options, ...nested } = await followOuterCommands(own);
+  const { options, ...nested } = await followOuterCommands(own, project);
   using backup = await openBackupIfGiven(options);
   const timeoutMs = startTimeoutMs(options);
   using ownLock = options.heldLock ? undefined : await lockHome(findHome(options.home), timeoutMs);
@@ -120,10 +105,7 @@ export async function up(flags: UpOptions): Promise<number> {
       // nothing is starting, so a long seed must not keep other commands waiting
       ownLock?.[Symbol.dispose]();
       refuseSecondDaemon(home, running.pid);
-      requireMode(options.fips, running.cluster);
-      if (seed) await applySeed(home, seed);
-      for (const warning of await describeIgnoredSettings(home, options, running))
-        warnOnce(addHomeToMessage(warning));
+      await applyToRunning({ home, status: running }, options, { seed, project });
       if (options.recover) {
         await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
       }
@@ -137,16 +119,16 @@ export async function up(flags: UpOptions): Promise<number> {
     await checkRequirements(home);
     if (options.ephemeral) ownLock?.removeFolderIfEmpty();
     if (tries === 1) warnOfService(home);
-    // a failed `restart` advises `up --recover`, so its user expects the same settings
-    if (options.recover) warnOnce(describeDroppedSettings(home, options));
+    const whole = options.recover ? inheritLastStart(home, options) : options;
     const mayWait = tries < TRIES_MAX && !hasPassed(deadline);
-    const code = await start(home, options, {
+    const code = await start(home, whole, {
       timeoutMs,
       mayWait,
       seed,
       backup,
       tokens,
       ownLock,
+      ...(project && { settings: project }),
       ...nested,
     });
     if (code !== undefined) return code;
@@ -166,19 +148,46 @@ async function openBackupIfGiven(options: UpOptions): Promise<OpenBackupFile | u
 }
 
 /** Inside a check, the default home is that of the check. */
-async function followOuterCommands(options: UpOptions): Promise<NestedUp<UpOptions>> {
+async function followOuterCommands(
+  options: UpOptions,
+  project: SettingValues | undefined,
+): Promise<NestedUp<UpOptions>> {
   const commands = listOuterCommands();
   if (commands.length === 0) return { options };
   const { planUp } = await import('../../installation/nested-runs/nested-up.js');
   const { hasTokens } = await import('../../testing/seed-content.js');
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
-  return await planUp({ ...profile, ...options }, commands);
+  return await planUp({ ...profile, ...options }, commands, project);
 }
 
-/** The daemon reads the variables itself, but these two also concern one that is running. */
-export function addSeedAndMode(given: UpOptions): UpOptions {
-  const { seed, fips } = readVariableOptions(given);
-  return { ...given, ...(seed && { seed }), ...(fips && { fips }) };
+/** The daemon reads the variables itself, but a seed may be a pipe that only this process has. */
+export function addSeed(given: UpOptions): UpOptions {
+  const { seed } = readVariableOptions(given);
+  return { ...given, ...(seed && { seed }) };
+}
+
+/** A persistent installation serves many projects, so the current folder has no say in it. */
+async function readProject({ ephemeral, home }: UpOptions): Promise<SettingValues | undefined> {
+  const found = findHome(home);
+  if (ephemeral) return await readProjectSettings(found.root);
+  warnOfProjectFiles(found);
+  return undefined;
+}
+
+/** Refuses the settings that a running installation lacks, and then applies the seed. */
+async function applyToRunning(
+  installation: RunningInstallation,
+  options: UpOptions,
+  { seed, project }: { seed: DaemonFile | undefined; project: SettingValues | undefined },
+): Promise<void> {
+  const { readFileSettings } = await import('../../settings/read-settings.js');
+  const { listWanted } = await import('../../installation/wanted-settings.js');
+  const { requireSettings } = await import('./unmet-settings.js');
+  const file = { ...(await readFileSettings(installation.home)), ...project };
+  await requireSettings(listWanted(options, file), installation);
+  using seedOfFile = seed ? undefined : openSeed({ seed: file.seed as string | undefined });
+  const wanted = seed ?? seedOfFile;
+  if (wanted) await applySeed(installation.home, wanted);
 }
 
 /** Applies a seed to a running daemon, which creates what is missing. */
@@ -190,6 +199,7 @@ async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
     `${made} created, ${present} already present.`;
   if (warning) note(warning);
   note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
+  if (keys.updatedPolicies) note(`Key policies: ${keys.updatedPolicies} updated.`);
   if (tokens) (await import('../../installation/softhsm/create-tokens.js')).warnOfTokens(tokens);
 }
 
@@ -359,46 +369,4 @@ function noteLoggedProblems(home: Home): void {
   const problems = describeLoggedProblems(tryOr(() => readFileSync(home.daemonLog, 'utf8'), ''));
   if (problems.length > 0) note(`The latest problems in ${home.daemonLog}:`);
   for (const problem of problems) note(`  ${problem}`);
-}
-
-function announce(
-  home: Home,
-  status: InstallationStatus,
-  options: UpOptions & { readonly already?: boolean },
-): void {
-  // a start gives an account that is not in AWS's form to the seed's keys
-  const omitSeedAccount = (given: DaemonOptions): DaemonOptions =>
-    options.already || isAccount(given.account ?? '') ? given : { ...given, account: undefined };
-  for (const warning of describeIgnoredFlags(omitSeedAccount(options), status))
-    note(addHome(warning));
-  const variables = options.already ? {} : omitSeedAccount(readVariableOptions(options));
-  for (const warning of describeIgnoredVariables(variables, status)) note(addHome(warning));
-  if (options.json) {
-    printJson(status);
-    return;
-  }
-  print(options.already ? `Already running.\n${statusText(status)}` : statusText(status));
-  if (options.already || findOwnService() !== undefined) return;
-  const named = options.home === undefined ? '' : ` --home ${quoteWord(home.root)}`;
-  const keyspan = ownCommand();
-  const end = options.detach ? `${keyspan} down${named}` : 'Ctrl-C';
-  if (!status.cluster) {
-    print(`\nNext:\n  ${keyspan}${named} aws cloudhsmv2 describe-clusters`);
-    return;
-  }
-  print(`
-Next:
-  ${suggestFirstSteps(status, named).join('\n  ')}
-  ${keyspan} console${named}
-Stop it with ${end}.`);
-}
-
-/** @param named the option `--home` with a space before it, or nothing */
-function suggestFirstSteps({ settings, tokens }: InstallationStatus, named: string): string[] {
-  const keyspan = ownCommand();
-  const env = `eval "$(${keyspan} env${named})"`;
-  if (['softhsm', 'cloudhsm'].some((name) => settings?.[name] === true)) return [env];
-  if (tokens?.length) return [env, 'pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --list-slots'];
-  const steps = ['key create --alias app', 'encrypt FILE -o FILE.enc --key app'];
-  return steps.map((step) => `${keyspan} ${step}${named}`);
 }

@@ -82,9 +82,8 @@ function useMaterial(file: MaterialFile, spec: KeySpec): Material & Disposable {
 }
 
 /** Call it after the import, because with --json an error must be alone on standard error. */
-function reportReading({ name }: MaterialFile, { summary, warning }: Reading): void {
+function reportReading({ name }: MaterialFile, { summary }: Reading): void {
   note(line`Read ${name} as ${summary}.`);
-  if (warning) note(`Warning: ${warning}.`);
 }
 
 async function importIntoWaitingKey(options: KeyOptions, file: MaterialFile): Promise<string> {

@@ -7,7 +7,6 @@ import { line } from '../../core/text/printable-text.js';
 import { findHome } from '../../home/find-home.js';
 import type { CallerOptions } from '../../installation/caller.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { note } from '../../terminal/output.js';
 
 export interface RegionOptions extends CallerOptions {
   readonly region?: string | undefined;
@@ -38,17 +37,19 @@ export function chooseRegion(options: RegionOptions): string | undefined {
   return options.region ?? parseRegion(options.key);
 }
 
-/** For the verbs of `keyspan key`, in which scripts rely on an ARN to override both options. */
-export function warnOfIgnoredPlace(
+/**
+ * A multi-Region key has the same id in each region, so a guess could change the wrong replica.
+ * @throws KeyspanError KeyspanUsage if `--region` or `--account` contradicts the key's ARN
+ */
+export function requireSamePlace(
   key: string,
   { region, account }: { readonly region?: string; readonly account?: string },
 ): void {
-  const warn = (conflict: string): void => note(`Warning: ${conflict} The ARN decides.`);
-  const conflict = describeConflict({ key, region });
-  if (conflict) warn(conflict);
+  chooseRegion({ key, region });
   const owner = parseArn(key)?.account;
   if (!owner || account === undefined || owner === account) return;
-  warn(line`${key} belongs to ${owner}, but --account names ${account}.`);
+  const message = line`${key} belongs to ${owner}, but --account names ${account}.`;
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /**

@@ -207,8 +207,8 @@ const withPlace = (command: Command, whose: string): Command =>
     .addOption(regionOption(`${whose} region`))
     .option('--account <id>', `${whose} account`, checked(isAccount, 'twelve digits'))
     .hook('preAction', async (verb) => {
-      const { warnOfIgnoredPlace } = await import('./key-region.js');
-      warnOfIgnoredPlace(verb.args[0] ?? '', verb.opts());
+      const { requireSamePlace } = await import('./key-region.js');
+      requireSamePlace(verb.args[0] ?? '', verb.opts());
     });
 
 const withKey = (command: Command): Command =>

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { KeyspanError } from '../../core/errors.js';
-import { warnOfDroppedFiles } from '../../terminal/dropped-files.js';
+import { refuseRepeatedFiles } from '../../terminal/repeated-files.js';
 import type { ClusterOptions, Context } from './context.js';
 import { addCrypto } from './commands/crypto-options.js';
 import { addKeys } from './commands/key-options.js';
@@ -32,7 +32,7 @@ export async function runLine(words: readonly string[], options: ProgramOptions)
   const program = buildProgram(options, (found) => (outcome = found));
   // commander would also find -V among a command's values, as in the password -Very-secret
   if (words.length === 1) addVersion(program);
-  warnOfDroppedFiles(program);
+  refuseRepeatedFiles(program);
   program.hook('postAction', (_program, command) =>
     reportExtensions(command, options.context.session),
   );

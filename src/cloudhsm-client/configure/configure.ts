@@ -3,7 +3,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { unlessMissing } from '../../core/text/input-file.js';
 import { usageError } from '../cli/context.js';
 import { addVersion } from '../cli/tree.js';
-import { warnOfDroppedFiles } from '../../terminal/dropped-files.js';
+import { refuseRepeatedFiles } from '../../terminal/repeated-files.js';
 import { note } from '../../terminal/output.js';
 import { changeCluster, definedFields, listCaveats } from './cluster-changes.js';
 import { COMPONENTS } from '../components.js';
@@ -35,7 +35,7 @@ type Edit = (tool: Tool, entries: Entries, given: ConfigureOptions) => Entries |
  */
 export async function runConfigure(tool: Tool, args: readonly string[]): Promise<number> {
   const program = buildProgram(tool);
-  warnOfDroppedFiles(program);
+  refuseRepeatedFiles(program);
   try {
     if (args.length === 0) program.help({ error: true });
     if (args.filter((word) => word.startsWith('-a')).length > 1)

@@ -11,8 +11,6 @@ type PlainKind =
   | 'connection-cut'
   /** the client folder does not fit the installation at its address */
   | 'foreign-installation'
-  /** an environment variable is invalid, and the message names it */
-  | 'invalid-variable'
   /** a fault rule or a drill has caused the error */
   | 'injected'
   /** a client on another machine has used an access key whose secret everybody knows */

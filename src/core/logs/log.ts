@@ -1,12 +1,20 @@
 import { pino, type Logger } from 'pino';
 import { readVariable } from '../processes/environment.js';
 import { LogRotation } from './log-rotation.js';
+import { KeyspanError } from '../errors.js';
 import { LIMITS } from '../limits.js';
 import { isHomeLost } from '../files/home-guard.js';
 
 export type { Logger } from 'pino';
 
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
+
+/** @throws KeyspanError KeyspanConfig */
+export function requireLogLevel(): void {
+  if (LEVELS.includes(readVariable('KEYSPAN_LOG_LEVEL') ?? 'info')) return;
+  const message = `The variable KEYSPAN_LOG_LEVEL must be one of ${LEVELS.join(', ')}.`;
+  throw new KeyspanError('KeyspanConfig', message);
+}
 
 /**
  * A structured log (one JSON object per line) on a file descriptor. Never log key material,

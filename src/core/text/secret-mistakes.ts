@@ -1,5 +1,6 @@
 // Recognizes text that decodes to another secret than its author meant. Every hex digit and letter
 // is valid base64, so a typing mistake or a label often leaves text that still decodes.
+import { parseBase64 } from '../bytes.js';
 import { positionIn } from './input-text.js';
 
 /** Random base64 has such a run less than once in 10^12 secrets. */
@@ -79,4 +80,35 @@ function beginsWithWords(text: string): boolean {
   if (!start?.split(/\s+/).every((word) => WORD.test(word))) return false;
   const isAllHex = text.search(WRONG_DIGIT) < 0;
   return !isAllHex || USUAL_HEX_LENGTHS.includes(removeSpaces(rest).length);
+}
+
+/**
+ * Says why the spaces and line breaks of valid hex or base64 suggest more than one secret.
+ * @param options.usualLength the bytes of a secret that is as short as its key allows
+ */
+export function findSpacingMistake(
+  text: string,
+  { format, usualLength }: { readonly format: 'hex' | 'base64'; readonly usualLength: number },
+): string | undefined {
+  const countBytes = (word: string): number | undefined =>
+    format === 'hex' ? word.length / 2 : parseBase64(word)?.length;
+  const words = text.trim().split(/\s+/);
+  // two secrets on two lines look the same as one that is wrapped
+  if (words.length > 1 && words.every((word) => countBytes(word) === usualLength)) {
+    return `it seems to hold ${words.length} secrets`;
+  }
+  // any word is valid base64, so a label would become part of the secret
+  const index = format === 'base64' ? text.split('\n').findIndex(hasIrregularSpaces) : -1;
+  return index < 0 ? undefined : `line ${index + 1} has irregular spaces, as if it had a label`;
+}
+
+/** Regular groups have one length. The last may be shorter if it has padding, or follows two. */
+function hasIrregularSpaces(line: string): boolean {
+  const [first = 0, ...others] = line
+    .trim()
+    .split(/\s+/)
+    .map(({ length }) => length);
+  const mayEndEarly = others.length > 1 || line.trimEnd().endsWith('=');
+  const mayBeShorter = (at: number): boolean => mayEndEarly && at === others.length - 1;
+  return others.some((length, at) => (mayBeShorter(at) ? length > first : length !== first));
 }

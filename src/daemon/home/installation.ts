@@ -163,8 +163,8 @@ export async function readAddressBlock(store: Store): Promise<Block | undefined>
 }
 
 /**
- * Loads the installation's address block, choosing one on the first start. An explicit `bind` moves
- * a block of ports, unless several machines share it.
+ * Loads the installation's address block, choosing one on the first start. A block of ports follows
+ * `bind`, also back to its default, unless several machines share it.
  * @throws KeyspanError KeyspanConfig
  */
 export async function loadAddressBlock(
@@ -172,7 +172,7 @@ export async function loadAddressBlock(
   config: DaemonConfig,
   reservations: Reservations,
 ): Promise<Block> {
-  const { home, eniMode: mode, bind, bindGiven, hsms } = config;
+  const { home, eniMode: mode, bind, hsms } = config;
   const entry = await store.get(KEYSPACE.installation);
   if (!entry) {
     const block = await claimBlock({ home: home.root, mode, bind, hsms, reservations });
@@ -181,15 +181,14 @@ export async function loadAddressBlock(
   const { block } = decodeValue(entry.value, schema);
   reservations.renew(blockName(block));
   if (block.mode === 'addresses' || store.isShared) return block;
-  const wanted = bindGiven ? bind : block.bind;
-  if (!(await canListen({ ip: wanted, port: 0 }))) {
+  if (!(await canListen({ ip: bind, port: 0 }))) {
     const message =
-      `The HSMs cannot listen on ${wanted}, which is not an address of this machine. ` +
+      `The HSMs cannot listen on ${bind}, which is not an address of this machine. ` +
       'Choose another with --bind.';
     throw new KeyspanError('KeyspanConfig', message);
   }
-  if (wanted === block.bind) return block;
-  return await saveAddressBlock(store, { ...block, bind: wanted }, entry.modRevision);
+  if (bind === block.bind) return block;
+  return await saveAddressBlock(store, { ...block, bind }, entry.modRevision);
 }
 
 /**
@@ -207,8 +206,7 @@ export async function leaveOriginalBlock(
   // a copy lacks the original's daemon.json if it was taken from a stopped home, or failed to start
   const isInUse = reservations.listEarlierOwners(blockName(block)).some(hasOtherDaemon);
   if (!config.isCopy && !isInUse) return false;
-  const { home, hsms } = config;
-  const bind = block.mode === 'ports' && !config.bindGiven ? block.bind : config.bind;
+  const { home, bind, hsms } = config;
   const own = await claimBlock({ home: home.root, mode: block.mode, bind, hsms, reservations });
   await saveAddressBlock(store, own, entry.modRevision);
   return true;

@@ -18,15 +18,8 @@ import { chooseForUp, isUp, type UpSituation } from './nesting-rule.js';
 import { findEphemeral } from './nesting.js';
 import { callOperator } from '../operator-client.js';
 import { isCopyable, resize } from './origin.js';
-import {
-  examineOuter,
-  findAwsPort,
-  formatLabels,
-  isMet,
-  listWanted,
-  type Outer,
-  type WantedSetting,
-} from './outer-settings.js';
+import { examineOuter, findAwsPort, type Outer } from './outer-settings.js';
+import { formatLabels, listUnmet, listWanted, type WantedSetting } from '../wanted-settings.js';
 import { readProjectFile } from '../project-settings.js';
 import { replaceOuter, type NestedUp, type UpRequest } from './replacement.js';
 
@@ -38,12 +31,14 @@ interface UpOptions extends StartOptions {
 /**
  * Prepares the installation that `up` gets: the outer command's, or another in its place.
  * @param options with the profile that its tokens need
+ * @param project the project's settings, if `up` reads them
  */
 export async function planUp<T extends UpOptions>(
   options: T,
   commands: readonly OuterCommand[],
+  project: SettingValues = {},
 ): Promise<NestedUp<T>> {
-  const request = await readRequest(options, commands);
+  const request = await readRequest(options, commands, project);
   if (!request) return { options };
   const choice = chooseForUp(request.situation);
   if (choice === 'outer') return await useOuter(options, request);
@@ -54,6 +49,7 @@ export async function planUp<T extends UpOptions>(
 async function readRequest(
   options: UpOptions,
   commands: readonly OuterCommand[],
+  project: SettingValues,
 ): Promise<UpRequest | undefined> {
   const { root } = newHome(options.home);
   const [owner, ...otherOwners] = commands.filter((command) => ownsHome(command, root));
@@ -62,9 +58,9 @@ async function readRequest(
   if (!running) return undefined;
 
   const outer = await examineOuter(running);
-  const file = await readScriptFile(outer, owner);
+  const file = { ...(await readScriptFile(outer, owner)), ...project };
   const wanted = listWanted(options, file);
-  const unmet = wanted.filter((setting) => needsRestart(setting) && !isMet(setting, outer));
+  const unmet = await listUnmet(wanted.filter(needsRestart), outer);
   const { folder } = owner.plan;
   const situation: UpSituation = {
     unmet: unmet.map(({ name }) => name),
@@ -105,14 +101,14 @@ const usesPassphrase = ({ hasPassphrase = false }: OuterCommand): boolean =>
 async function useOuter<T extends UpOptions>(options: T, request: UpRequest): Promise<NestedUp<T>> {
   const { commands, owner, outer, unmet, port, hsms } = request;
   const { state } = request.situation;
-  // after `up --detach`, these settings are ignored without the outer command too. An `up` in the
+  // after `up --detach`, these settings are refused without the outer command too. An `up` in the
   // foreground may have been stopped by a signal, which leaves no trace here
   if (unmet.length > 0 && state !== 'detached') {
     noteGap(commands, { kind: 'ignored-option', subject: formatLabels(unmet), count: 1 });
   }
   if (!isUp(state)) noteUpState(owner.plan.folder, options.detach ? 'detached' : 'foreground');
   if (hsms !== undefined) await resize(outer, hsms);
-  // if the port is taken, the option stays, and `up` warns that it is ignored
+  // if the port is taken, the option stays, and `up` refuses it
   const hasPort = await addAwsPort(outer, port);
   return { options: hasPort ? { ...options, port: 0 } : options };
 }

@@ -20,7 +20,8 @@ import {
 } from './nesting-rule.js';
 import { findStatus } from '../operator-client.js';
 import { describeOrigin, isCopyable, planInheritance } from './origin.js';
-import { examineOuter, inheritFlags, isMet, listWanted, type Outer } from './outer-settings.js';
+import { examineOuter, inheritFlags, type Outer } from './outer-settings.js';
+import { listUnmet, listWanted } from '../wanted-settings.js';
 import {
   addProjectSettings,
   addVariables,
@@ -59,7 +60,7 @@ export async function planNesting(
   const isSameProject = findProjectFile() === project;
   const own = isSameProject ? addVariables(given) : await addProjectSettings(given, home);
 
-  const choice = chooseForRun(describeSituation(own, outer, outerCommands, { kind, home }));
+  const choice = chooseForRun(await describeSituation(own, outer, outerCommands, { kind, home }));
   if (choice === 'outer') {
     const owners = commands.filter((command) => command.home === outer.home.root);
     for (const { plan } of owners) noteJoined(plan.folder);
@@ -94,14 +95,14 @@ export async function findEphemeral(root?: string): Promise<RunningInstallation 
   return status?.ephemeral ? { home, status } : undefined;
 }
 
-function describeSituation(
+async function describeSituation(
   own: EphemeralOptions,
   outer: Outer,
   { recording: commands, role, project }: OuterCommands,
   { kind, home }: Inner,
-): RunSituation {
+): Promise<RunSituation> {
   const wanted = listWanted({ ...own, ephemeral: true }, own.projectSettings ?? {});
-  const unmetSettings = wanted.filter((setting) => !isMet(setting, outer)).map(({ name }) => name);
+  const unmetSettings = (await listUnmet(wanted, outer)).map(({ name }) => name);
   const unmetOptions = listUnmetOptions(own, outer, home);
   const isOtherProject =
     unmetOptions.length > 0 ||
@@ -120,18 +121,16 @@ function describeSituation(
   };
 }
 
-/** Lists what `--token`, `--home` and `--softhsm` need, which a comparison of settings misses. */
+/** Lists what `--token` and `--home` need, which a comparison of settings misses. */
 function listUnmetOptions(
-  { token = [], softhsm, module }: EphemeralOptions,
+  { token = [] }: EphemeralOptions,
   outer: Outer,
   home: string | undefined,
 ): Requirement[] {
-  const { settings, tokens } = outer.status;
+  const { tokens } = outer.status;
   const unmet: Requirement[] = [];
   if (token.length > 0 && !tokens) unmet.push('pkcs11Profile');
   if (home !== undefined && findHome(home).root !== outer.home.root) unmet.push('home');
-  // an inner --softhsm replaces the outer --module
-  if (softhsm && settings?.['module'] !== module) unmet.push('module');
   return unmet;
 }
 

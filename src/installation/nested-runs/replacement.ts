@@ -21,13 +21,8 @@ import type { UpSituation } from './nesting-rule.js';
 import { avoidPorts } from './nesting.js';
 import { callOperator } from '../operator-client.js';
 import { copyOrigin, describeOrigin, inheritFromOrigin, resize, type Origin } from './origin.js';
-import {
-  findAwsPort,
-  formatLabels,
-  inheritFlags,
-  type Outer,
-  type WantedSetting,
-} from './outer-settings.js';
+import { findAwsPort, inheritFlags, type Outer } from './outer-settings.js';
+import { formatLabels, type WantedSetting } from '../wanted-settings.js';
 
 /** What a script's `up` asks for, and what it finds. */
 export interface UpRequest {

@@ -74,8 +74,6 @@ export async function selectProfile(
 
 async function readConfiguredProfile(home: Home): Promise<string | undefined> {
   if (!existsSync(home.config)) return undefined;
-  const { readSettings } = await import('../../settings/read-settings.js');
-  // only the start itself knows whether it needs the variables of a persistent installation
-  const { settings, sources } = await readSettings(home, { ephemeral: true });
-  return sources.pkcs11Profile === 'file' ? settings.pkcs11Profile : undefined;
+  const { readFileSettings } = await import('../../settings/read-settings.js');
+  return (await readFileSettings(home)).pkcs11Profile as string | undefined;
 }

@@ -17,6 +17,7 @@ export function describeMachines(
   known: readonly string[] = [],
 ): InstallationStatus {
   const { roster, record, lease } = machine;
+  const { advertise, shared } = machine.identity;
   const locate = <T extends ClusterStatus>(cluster: T): T => ({
     ...cluster,
     hsms: cluster.hsms.map((hsm) => {
@@ -40,6 +41,8 @@ export function describeMachines(
     state: isServing ? health : status.state,
     ...(cluster && { cluster }),
     clusters,
+    // the home remembers these from an earlier start
+    settings: { ...status.settings, machine: record.name, zone: record.zone, advertise, shared },
     machine: record.name,
     machines,
     warnings: [...new Set([...listWarnings(machine, all), ...known])],

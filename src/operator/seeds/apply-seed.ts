@@ -14,6 +14,7 @@ import type { OperatorHandlers } from '../server.js';
 import { readVariable } from '../../core/processes/environment.js';
 import type { Directory } from '../../auth/directory/directory.js';
 import { seedPrincipals } from '../../auth/directory/seed.js';
+import type { SeedOutcome } from '../../aws/kms/jobs/seed-requests.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
@@ -140,7 +141,7 @@ async function seedKeys(
   target: SeedTarget,
   skipped?: string[],
 ): Promise<SeedResult> {
-  const result = { made: 0, present: 0 };
+  const counts = { made: 0, present: 0, updated: 0 };
   let next = 0;
   let failure: unknown;
   const work = async (): Promise<void> => {
@@ -148,7 +149,7 @@ async function seedKeys(
       const at = next;
       next += 1;
       try {
-        result[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
+        counts[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
       } catch (error) {
         const place = keys[at]?.place ?? `keys[${at}]`;
         if (skipped && isKeyspanError(error, 'KeyspanConfig'))
@@ -161,7 +162,8 @@ async function seedKeys(
   const length = skipped ? 1 : LIMITS.seed_keys_concurrent_max;
   await Promise.all(Array.from({ length }, work));
   if (failure !== undefined) throw failure;
-  return result;
+  const { made, present, updated } = counts;
+  return { made, present: present + updated, ...(updated > 0 && { updatedPolicies: updated }) };
 }
 
 /** @returns those that it has skipped */
@@ -181,7 +183,7 @@ async function seedAliases(
 }
 
 /** HSMs may be briefly unavailable while they create thousands of keys. */
-const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<'made' | 'present'> =>
+const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<SeedOutcome> =>
   retry(() => seedKey(key, target), {
     when: (error) =>
       hasCode(...TRANSIENT)(error) && !isPermanentLimit(error) && !target.signal.aborted,
@@ -193,7 +195,7 @@ const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<'made' 
 async function seedKey(
   { replicaRegions = [], ...key }: SeededKey,
   { served, own, config }: SeedTarget,
-): Promise<'made' | 'present'> {
+): Promise<SeedOutcome> {
   const { account, region } = own ?? config;
   const primary = { account, region, ...key };
   const replicas = replicaRegions.map((one) => ({
@@ -201,11 +203,11 @@ async function seedKey(
     region: one,
     primaryRegion: primary.region,
   }));
-  let outcome: 'made' | 'present' = 'present';
+  let outcome: SeedOutcome = 'present';
   for (const seed of [primary, ...replicas]) {
     const deadline = deadlineIn(LIMITS.work_timeout_ms);
-    const made = await served.kms.seedKey(seed, { requestId: newRequestId(), deadline });
-    if (made === 'made') outcome = made;
+    const found = await served.kms.seedKey(seed, { requestId: newRequestId(), deadline });
+    if (outcome !== 'made' && found !== 'present') outcome = found;
   }
   return outcome;
 }

@@ -8,7 +8,7 @@ import {
   type SecretKeySpec,
 } from '../../core/text/input-material.js';
 import { explainInput } from '../../core/text/input-text.js';
-import { findSecretMistake } from '../../core/text/secret-mistakes.js';
+import { findSecretMistake, findSpacingMistake } from '../../core/text/secret-mistakes.js';
 import { isPairSpec, type PairSpec, type VaultKeySpec } from '../../core/vault.js';
 import { SchemaError, type Schema } from '../../protocol/schema.js';
 
@@ -20,21 +20,31 @@ export const materialSchema = (spec: VaultKeySpec): Schema<Uint8Array> =>
   isPairSpec(spec) ? privateKey(spec) : secret(spec);
 
 /**
- * Says why accepted material may not be what its author meant. Only an HMAC secret can be misread,
- * because its length varies. It is not refused, since stored MACs depend on the key that it gives.
+ * Says why valid material is probably not what its author meant, and how to write it to get the
+ * same key. Only an HMAC secret can be misread, because its length varies. The schema accepts it,
+ * since a home that already has the key must still start.
  */
 export function findMisreading(spec: VaultKeySpec, value: unknown): string | undefined {
   if (isPairSpec(spec) || spec === 'AES_256' || typeof value !== 'string') return undefined;
-  const length = decodeSecret(value, secretLengths(spec).min)?.length;
-  const isHex = isHexSecret(value) && length === decodeSecret(value)?.length;
-  const isShortHex = !isHex && isHexSecret(value) && /\d/.test(value);
+  const { min } = secretLengths(spec);
+  const length = decodeSecret(value, min)?.length;
+  const format = isHexSecret(value) && length === decodeSecret(value)?.length ? 'hex' : 'base64';
+  const isShortHex = format === 'base64' && isHexSecret(value) && /\d/.test(value);
   const mistake = isShortHex
     ? `it looks like hex that is too short for ${spec}`
-    : findSecretMistake(value);
+    : (findSecretMistake(value) ?? findSpacingMistake(value, { format, usualLength: min }));
+  if (mistake === undefined) return undefined;
   return (
-    mistake && `was read as ${length} bytes in ${isHex ? 'hex' : 'base64'}, although ${mistake}`
+    `The material is refused, because ${mistake}. Correct it, which gives another key. ` +
+    `To keep the ${length} bytes that it gives as ${format}, ${REWRITE[format]}`
   );
 }
+
+const JOIN = "tr -d '[:space:]'";
+const REWRITE = {
+  hex: 'remove its spaces and line breaks.',
+  base64: `write them in hex: echo 'MATERIAL' | ${JOIN} | base64 -d | od -An -v -tx1 | ${JOIN}`,
+};
 
 const secret =
   (spec: SecretKeySpec): Schema<Uint8Array> =>

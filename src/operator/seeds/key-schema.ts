@@ -33,8 +33,6 @@ export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
     readonly replicaRegions?: readonly string[];
     /** where the file defines it, if not under `keys` */
     readonly place?: string;
-    /** why its material may not be what the seed's author meant */
-    readonly misreading?: string;
   };
 
 /** Passes a value through, to be validated once the key's spec is known. */
@@ -144,7 +142,7 @@ function seededKey(key: KeyFields): SeededKey {
   };
   const spec = withSchemaErrors(() => toVaultKeyKind(readKeyKind(kind)).spec);
   const all = readMaterials(spec, rest);
-  const misreading = findMisreading(spec, rest.material);
+  const objection = findMisreading(spec, rest.material);
   refuseRotation(key);
   refuseDuplicates(aliases, 'aliases');
   refuseDuplicates(
@@ -163,7 +161,7 @@ function seededKey(key: KeyFields): SeededKey {
     ...(rest.region !== undefined && { region: rest.region }),
     ...(replicas.length > 0 && { replicaRegions: replicas }),
     materials: all,
-    ...(misreading && { misreading }),
+    ...(objection && { objection }),
     isEnabled: enabled,
     ...(rotationDays !== undefined && { rotationDays }),
     aliases,

@@ -90,8 +90,8 @@ function secretKey(key: SeededKey, BackingKeys: unknown): SeededKey {
     materials.map((one) => Buffer.from(one).toString('latin1')),
     'BackingKeys',
   );
-  const misreading = findMisreading(spec, [BackingKeys].flat()[0]);
-  return { ...key, materials, ...(misreading && { misreading }) };
+  const objection = findMisreading(spec, [BackingKeys].flat()[0]);
+  return { ...key, materials, ...(objection && { objection }) };
 }
 
 /** The spec of a key pair comes from its private key. */

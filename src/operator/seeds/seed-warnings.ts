@@ -28,10 +28,6 @@ export function warnOfSeed({
   ) {
     return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
   }
-  keys.forEach(({ misreading, place }, at) => {
-    const key = place ?? `keys[${at}]`;
-    if (misreading) warnings.push(`Warning: the material of the seed's ${key} ${misreading}.`);
-  });
   const free = keys.map(({ id }) => id).filter((id): boolean => !isKmsKeyId(id));
   if (free.length > 0) {
     const more = free.length > IDS_SHOWN_MAX ? ` and ${free.length - IDS_SHOWN_MAX} more` : '';

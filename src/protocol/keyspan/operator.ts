@@ -256,6 +256,8 @@ export interface PlacedFault extends ListedFault {
 export interface SeedResult {
   readonly made: number;
   readonly present: number;
+  /** how many of the present keys have got the seed's new policy; absent if none has */
+  readonly updatedPolicies?: number;
   /** only if the seed has tokens */
   readonly tokens?: TokenSeedResult;
   /** what is probably a mistake in the seed, one line for each */
@@ -318,6 +320,11 @@ export const OPERATOR_ACTIONS = {
   Status: action(empty, returns<InstallationStatus>()),
   ...CREDENTIAL_ACTIONS,
   StartSettings: action(empty, returns<StartSettings>()),
+  /** compares `pkcs11Secret`, which no action reveals. Without a PKCS #11 port, none differs */
+  SecretCompare: action(
+    object({ secret: text({ max: LIMITS.p11_port_secret_max_chars }) }),
+    returns<{ readonly differs: boolean }>(),
+  ),
   AuditHead: action(
     empty,
     // the latest seal in the audit log's file

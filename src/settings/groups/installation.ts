@@ -78,7 +78,7 @@ export const INSTALLATION_SETTINGS = {
     flag: '--fips',
     help: "create the cluster in FIPS mode, which is AWS's default",
   },
-  /** An existing cluster keeps its region. */
+  /** You cannot change the region of an existing cluster. */
   region: {
     type: { ...types.matching(isRegion, 'a region'), expected: 'a region' },
     default: 'us-east-1',
@@ -91,7 +91,7 @@ export const INSTALLATION_SETTINGS = {
    */
   regions: { type: { schema: clustersByRegion, kind: 'map' }, default: {} },
   /**
-   * An existing cluster keeps its account. With `--seed`, the id [need not have 12
+   * You cannot change the account of an existing cluster. With `--seed`, the id [need not have 12
    * digits](docs/reference/services.md#free-ids).
    */
   account: {

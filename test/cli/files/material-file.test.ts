@@ -123,13 +123,19 @@ const BASE64 = SECRET.toString('base64');
 const UNPADDED = Buffer.concat([SECRET, SECRET], 48).toString('base64');
 
 test.each([
-  ['a path before it', `prod/jwt ${BASE64}`, true],
-  ['a name before it', `HMACSecret01\t${BASE64}`, true],
-  ['a word after it', `${UNPADDED} prod`, true],
-  ['groups of eight', BASE64.replaceAll(/.{8}/g, '$& '), false],
-  ['indented lines', BASE64.replaceAll(/.{30}/g, '  $&\r\n  '), false],
-])('base64 with %s is read whole', (_name, content, isSuspect) => {
-  const { bytes, warning = '' } = readMaterial(toFile(content), 'HMAC_256');
+  ['a path before it', `prod/jwt ${BASE64}`],
+  ['a name before it', `HMACSecret01\t${BASE64}`],
+  ['a word after it', `${UNPADDED} prod`],
+])('base64 with %s is read only with --format', (_name, content) => {
+  const file = toFile(content);
+  expect(() => readMaterial(file, 'HMAC_256')).toThrow(/irregular spaces.* add --format base64/);
+  const { bytes } = readMaterial({ ...file, format: 'base64' }, 'HMAC_256');
   expect(bytes).toEqual(Buffer.from(content, 'base64'));
-  expect(warning.includes('line 1 has irregular spaces')).toBe(isSuspect);
+});
+
+test.each([
+  ['groups of eight', BASE64.replaceAll(/.{8}/g, '$& ')],
+  ['indented lines', BASE64.replaceAll(/.{30}/g, '  $&\r\n  ')],
+])('base64 with %s is read whole', (_name, content) => {
+  expect(readMaterial(toFile(content), 'HMAC_256').bytes).toEqual(Buffer.from(content, 'base64'));
 });

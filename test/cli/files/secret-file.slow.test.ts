@@ -98,11 +98,11 @@ test('a PKCS #12 file is refused by name', () => {
 });
 
 test.each([
-  ['a final newline', Buffer.concat([SECRET.subarray(4), Buffer.from('\n')]), 29, 'a newline'],
-  ['two secrets', `${HEX.slice(8)}\n${HEX.slice(0, 56)}\n`, 56, 'may hold 2 secrets'],
-])('a file with %s is read whole, with a warning', (_name, content, length, warning) => {
-  expect(read(content).bytes).toHaveLength(length);
-  expect(read(content).warning).toContain(warning);
+  ['a newline', Buffer.concat([SECRET.subarray(4), Buffer.from('\n')]), 'raw', 29],
+  ['2 secrets', `${HEX.slice(8)}\n${HEX.slice(0, 56)}\n`, 'hex', 56],
+] as const)('a file with %s is read only with --format', (cause, content, format, length) => {
+  expect(() => read(content)).toThrow(new RegExp(`${cause}.* add --format ${format}`));
+  expect(read(content, format).bytes).toHaveLength(length);
 });
 
 test('a format turns off the detection', () => {
@@ -123,7 +123,14 @@ test('random secrets of every length are read from bytes, hex and base64', () =>
       const texts = [secret.toString('hex'), secret.toString('base64')].map((text) =>
         text.replaceAll(new RegExp(`.{${width}}`, 'g'), `$&${separator}`),
       );
-      for (const content of [secret, ...texts]) expect(secret.compare(read(content).bytes)).toBe(0);
+      // these look like a surplus newline, like two secrets, or like a label
+      const isAmbiguous = (content: Buffer | string): boolean =>
+        typeof content === 'string'
+          ? (width === 56 && length % 28 === 0) ||
+            (separator === ' ' && content.trim().split(' ').length === 2)
+          : length <= 30 && content.at(-1) === 10;
+      for (const content of [secret, ...texts].filter((form) => !isAmbiguous(form)))
+        expect(secret.compare(read(content).bytes)).toBe(0);
     }
   });
   fc.assert(property, { seed: fuzzSeed(), numRuns: 20 });

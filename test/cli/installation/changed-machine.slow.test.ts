@@ -69,7 +69,7 @@ describe('if the address of --bind is gone', MANY_STEPS, () => {
     ['the AWS endpoint', `${UP} ${BIND} --auth any`],
     ['the AWS endpoint with a stored key', `${OWN_KEY} ${UP}; ${DOWN}; ${UP} ${BIND}`],
     ['the XKS proxy', `${UP} ${BIND} --xks-port 0`],
-    ['HSMs with a stored address', `${UP} ${BIND} --eni-mode ports; ${DOWN}; ${UP}`],
+    ['HSMs with their own ports', `${UP} --eni-mode ports; ${DOWN}; ${UP} ${BIND}`],
   ])('restart leaves %s running, until it gets another', async ([, start], context) => {
     const { stdout } = await onPrivateMachine(
       context,
@@ -88,6 +88,17 @@ describe('if the address of --bind is gone', MANY_STEPS, () => {
     );
     expect(stdout).toContain('READY');
   });
+});
+
+test("a start without --bind closes the HSMs' ports", MANY_STEPS, async (context) => {
+  const { stdout } = await onPrivateMachine(
+    context,
+    `show() { ss -ltnH | grep -cv ' 127\\.' || true; }
+    ${UP} --eni-mode ports --bind 0.0.0.0 2> /dev/null; show
+    keyspan restart > /dev/null 2>&1; show
+    keyspan down > /dev/null; ${UP}; show`,
+  );
+  expect(stdout).toBe('1\n1\n0\n');
 });
 
 test('status advises a restart for HSMs whose Node.js is gone', MANY_STEPS, async (context) => {

@@ -73,53 +73,6 @@ describe('a running installation', () => {
     expect(existsSync(join(home, 'secrets'))).toBe(false);
   });
 
-  test('warns about each option of up that differs, and about no other', async () => {
-    const same = '--faults --auth any --name a.test --metrics 0 --time-scale 0 --eni-mode ports';
-    statusIn(await run([...UP, ...same.split(' ')]));
-    statusIn(await run([...UP, ...same.split(' '), '--bind', '127.0.0.1']));
-    const differing = `--hsms 2 --no-cluster --ephemeral --region eu-west-1 --account 111122223333
-      --port 1 --metrics 1 --xks-port 0 --time-scale 1 --eni-mode addresses --bind 127.0.0.2
-      --name b.test --auth verify --check-principals --pkcs11-group staff`.split(/\s+(?=--)/);
-    const ignored = async (options: readonly string[]): Promise<string[]> => {
-      const { code, stderr } = await run(['up', '--detach', ...options.join(' ').split(' ')]);
-      expect(code).toBe(0);
-      return stderr.match(/(?<=^Warning: ).*(?= is ignored: )/gm) ?? [];
-    };
-    expect((await ignored(differing)).toSorted()).toEqual(differing.toSorted());
-    await run(['down']);
-    // a restart does not change these either
-    const lasting = ['--hsms 2', '--region eu-west-1', '--eni-mode addresses'];
-    expect(await ignored([...lasting, '--port 0'])).toEqual(lasting);
-  });
-
-  test('warns about variables and keyspan.yaml values that differ, and shows no secret', async () => {
-    const file = join(home, 'keyspan.yaml');
-    const same = 'port: 0\nnames: [a.test]\nkms: { requestQuotas: true }\n';
-    const unchanged = `${same}attestationRoots: roots.pem\n`;
-    const key = { KEYSPAN_ACCESS_KEY_ID: 'AKIDONE', KEYSPAN_SECRET_ACCESS_KEY: 'first-secret' };
-    mkdirSync(home, { recursive: true, mode: 0o700 });
-    writeFileSync(file, `${unchanged}grantDelayMs: 5\n`);
-    statusIn(await run(UP, key));
-    expect(JSON.stringify(statusIn(await run(UP, key)))).not.toContain('first-secret');
-
-    writeFileSync(file, `${unchanged}grantDelayMs: 6\nxksPort: 0\nauth: any\n`);
-    const env = { ...key, KEYSPAN_SECRET_ACCESS_KEY: 'second-secret', KEYSPAN_P11_USER: 'bob' };
-    const { code, stderr } = await run(['up', '--auth', 'verify'], env);
-    expect(code).toBe(0);
-    expect(stderr.match(/(?<=^Warning: ).*(?= is ignored: )/gm)).toEqual([
-      'KEYSPAN_SECRET_ACCESS_KEY',
-      `grantDelayMs in ${file}`,
-      `xksPort in ${file}`,
-      'KEYSPAN_P11_USER',
-    ]);
-    expect(stderr).toContain('is running with grantDelayMs: 5.');
-    expect(stderr).not.toContain('-secret');
-
-    writeFileSync(file, 'hsm: 1\n');
-    const invalid = await run(['up']);
-    expect([invalid.code, invalid.stderr]).toEqual([0, expect.stringContaining('setting hsm.')]);
-  });
-
   test('reads a seed from a pipe, as a starting one does', async () => {
     const key = (digit: number): string =>
       `<(echo 'keys: [{id: 1234abcd-12ab-34cd-56ef-12345678900${digit}}]')`;

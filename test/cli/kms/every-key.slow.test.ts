@@ -113,11 +113,8 @@ async function undo(at: Installation, { after }: Row, key: KeySummary): Promise<
   }
 }
 
-/** `call` sends its request as it was typed. In the older verbs of `key`, the ARN decides. */
-function findConflictCode(command: string): number {
-  if (command === 'call') return 254;
-  return command.startsWith('key ') && command !== 'key import' ? 0 : 252;
-}
+/** `call` sends its request as it was typed. */
+const findConflictCode = (command: string): number => (command === 'call' ? 254 : 252);
 
 const PLACES = [
   ['the default region', usual, createKeys, HOME_REGION],
@@ -185,14 +182,13 @@ describe.each(PLACES)('a key in %s', (_place, at, create, region) => {
     expect(opened).toMatchObject({ KeyId, Plaintext: 'aGk=' });
   });
 
-  test('is not used in silence if --region contradicts its ARN', async () => {
+  test('is not used if --region contradicts its ARN', async () => {
     const commands = Object.keys(ROWS).filter((command) => command !== WITHOUT_REGION);
-    for (const { command, row, key } of listUses(commands)) {
+    for (const { command, key } of listUses(commands)) {
       const line = `${formatLine(at, command, key.arn)} --region sa-east-1`;
       const { code, stderr } = await at.run(line);
       expect.soft(stderr, line).toContain(`is in ${region}, but --region names sa-east-1.`);
       expect.soft(code, line).toBe(findConflictCode(command));
-      if (code === 0) await undo(at, row, key);
     }
   });
 });

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
-import { joinKeyspan } from '../../../src/testing/start.js';
-import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -36,15 +34,4 @@ test("the check of a FIPS cluster applies that mode's rules", async () => {
 test('check --fips accepts an inner run with --fips', async () => {
   const { stderr } = await runWithFips('check', `${KEYSPAN} run --fips -- ${GENERATE}`);
   expect(stderr).toContain('fips-short-secret');
-});
-
-test('a kit with --fips or --enforce does not join an installation without it', async () => {
-  await using daemon = await DaemonFixture.start({ hsms: 1 });
-  for (const flag of ['fips', 'enforce']) {
-    const joining = joinKeyspan(
-      { home: daemon.home, status: await daemon.status() },
-      { [flag]: true },
-    );
-    await expect(joining).rejects.toThrow(`Give --${flag} to that command`);
-  }
 });

@@ -46,10 +46,9 @@ const run = (line: string, component: Component = 'cli'): Promise<number> =>
 const read = (component: Component = 'cli') =>
   JSON.parse(readFileSync(layout.config(component), 'utf8'));
 
-test('a repeated option keeps its last file, and names the other', async () => {
-  expect(await run('-a 10.42.0.10 --hsm-ca-cert old.crt --hsm-ca-cert new.crt')).toBe(0);
-  expect(read().clusters[0].cluster.hsm_ca_file).toBe(resolve('new.crt'));
-  expect(stderr).toMatch(/--hsm-ca-cert takes only one path, .*new\.crt .* instead of .*old\.crt/);
+test('a repeated option that takes one file is a usage error', async () => {
+  expect(await run('-a 10.42.0.10 --hsm-ca-cert old.crt --hsm-ca-cert new.crt')).toBe(2);
+  expect(stderr).toMatch(/--hsm-ca-cert takes only one path, but got .*old\.crt and .*new\.crt/);
 });
 
 test("writes AWS's file, and keeps what a later call does not mention", async () => {

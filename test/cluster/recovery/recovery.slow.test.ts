@@ -158,29 +158,6 @@ test('tokens return with their objects, and changed ones on request', MANY_STEPS
   });
 });
 
-test('a start with --recover names the settings that it does not repeat', async () => {
-  const home = temporaryDirectory();
-  const startOnce = async (words: string, env = {}): Promise<string[]> => {
-    const { code, stderr } = await keyspan(`up --detach --port 0 ${words}`.split(' '), {
-      home,
-      env,
-    });
-    await keyspan(['down'], { home });
-    expect(code, stderr).toBe(0);
-    return stderr.split('\n').filter((line) => line.includes('last start'));
-  };
-  const usual = '--hsms 1 --region eu-west-1 --enforce --xks-port 0';
-  const variables = { KEYSPAN_TIME_SCALE: '0.5' };
-  await startOnce(usual, variables);
-  expect(await startOnce(`${usual} --recover`, variables)).toEqual([]);
-  const [warning] = await startOnce('--recover');
-  expect(warning).toMatch(/--enforce/);
-  expect(warning).toMatch(/--xks-port \d+/);
-  expect(warning).toContain('KEYSPAN_TIME_SCALE');
-  // the home keeps these
-  expect(warning).not.toMatch(/--region|--hsms/);
-});
-
 test('every token is gone', MANY_STEPS, async () => {
   const scene = await openScene({ hsms: 2 });
   const { text, home, daemon } = scene;

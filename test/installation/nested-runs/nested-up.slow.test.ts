@@ -93,7 +93,7 @@ test('up with other settings keeps the inherited credentials, and gets its HSMs'
 test('a second up keeps the keys, and applies its settings only after down', async () => {
   const use = encryptWith('alias/own');
   const script = `${UP}; keyspan key create --alias own; ${use}
-    ${UP} --enforce; ${expectSetting('.settings.enforce | not')}
+    ${UP} --enforce && exit 9; ${expectSetting('.settings.enforce | not')}
     keyspan down; ${UP} --enforce; ${expectSetting('.settings.enforce')}; ${use}
     keyspan restart; ${use}`;
   const { code, stderr } = await runScript('check', SEED, script);

@@ -192,8 +192,8 @@ describe('up', () => {
     await installation.keyspan('down');
     await installation.keyspan('up', '--detach', '--port', '0');
     const { code, stderr } = await installation.keyspan('up', '--token', `first:${PIN}`);
-    expect(code).toBe(252);
-    expect(stderr).toContain('running with the pkcs11 profile');
+    expect(code).toBe(1);
+    expect(stderr).toContain('restart --pkcs11-profile softhsm');
   });
 });
 

@@ -1,10 +1,10 @@
+import { execSync } from 'node:child_process';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { PairSpec, VaultKeySpec } from '../../../src/core/vault.js';
 import { materialSchema } from '../../../src/operator/seeds/key-material.js';
 import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
-import { warnOfSeed } from '../../../src/operator/seeds/seed-warnings.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 
@@ -106,38 +106,41 @@ const KEY_ID = '11111111-2222-4333-8444-555555555555';
 describe.each([
   [
     'Keyspan',
-    'keys[0]',
     (keySpec: string, material: string) => ({
       keys: [{ keySpec, keyUsage: 'GENERATE_VERIFY_MAC', material }],
     }),
   ],
   [
     'local-kms',
-    '',
     (KeySpec: string, material: string) => ({
       Keys: {
         Symmetric: { Hmac: [{ Metadata: { KeyId: KEY_ID, KeySpec }, BackingKeys: [material] }] },
       },
     }),
   ],
-] as const)('an HMAC secret in a seed of %s', (_kind, place, toSeed) => {
+] as const)('an HMAC secret in a seed of %s', (_kind, toSeed) => {
   const HEX = '8f3a10c4e9d2075b6ca1f08e34d95b27c0e6a41f9b3d58027ec5f1a9604bd3e8';
 
   async function load(spec: string, material: string) {
     const seed = await parseSeed(JSON.stringify(toSeed(spec, material)));
-    return { key: seed.keys[0]?.materials[0], warnings: warnOfSeed(seed) };
+    return { key: seed.keys[0]?.materials[0], objection: seed.keys[0]?.objection };
   }
 
   test.each([
     ['a letter O', 'HMAC_256', HEX.replace('0', 'O'), 'column 6 is not a hex digit'],
     ['a label', 'HMAC_256', `prod ${HEX}`, 'a label or a comment'],
     ['too few digits', 'HMAC_384', HEX, 'hex that is too short for HMAC_384'],
-  ])('with %s is still read as base64, with a warning', async (_name, spec, material, cause) => {
-    const { key, warnings } = await load(spec, material);
-    expect(key).toEqual(Buffer.from(material, 'base64'));
-    expect(warnings).toEqual([expect.stringContaining(cause)]);
-    expect(warnings[0]).toContain(`${place} was read as ${key?.length} bytes in base64`);
-    expect(warnings[0]).not.toContain(HEX.slice(8, 16));
+    ['two secrets in hex', 'HMAC_256', `${HEX}\n${HEX}`, 'seems to hold 2 secrets'],
+    ['a word in hex before it', 'HMAC_256', `cafe ${HEX}`, 'a label or a comment'],
+    ['a path before it', 'HMAC_256', `prod/jwt ${btoa(HEX.slice(32))}`, 'irregular spaces'],
+  ])('with %s is objected to, and the remedy keeps the key', async (_, spec, material, cause) => {
+    const { key, objection = '' } = await load(spec, material);
+    expect(objection).toContain(cause);
+    expect(objection).not.toContain(HEX.slice(8, 16));
+    const command = /in hex: (.*)/.exec(objection)?.[1]?.replace('MATERIAL', material);
+    expect(command ?? objection).toMatch(/^echo |remove its spaces and line breaks/);
+    const rewritten = command ? execSync(command).toString() : material.replaceAll(/\s/g, '');
+    expect(await load(spec, rewritten)).toEqual({ key });
   });
 
   test('gives the key that it gave in 0.11.0, whatever is typed into it', async () => {
@@ -155,12 +158,15 @@ describe.each([
     await fc.assert(property, { seed: fuzzSeed() });
   });
 
-  test.each(['hex', 'base64'] as const)('gets no warning if it is random %s', async (encoding) => {
-    const secrets = fc.noBias(fc.uint8Array({ minLength: 28, maxLength: 128, size: 'max' }));
-    const property = fc.asyncProperty(secrets, async (bytes) => {
-      const key = Buffer.from(bytes);
-      expect(await load('HMAC_224', key.toString(encoding))).toEqual({ key, warnings: [] });
-    });
-    await fc.assert(property, { seed: fuzzSeed() });
-  });
+  test.each(['hex', 'base64'] as const)(
+    'gets no objection if it is random %s',
+    async (encoding) => {
+      const secrets = fc.noBias(fc.uint8Array({ minLength: 28, maxLength: 128, size: 'max' }));
+      const property = fc.asyncProperty(secrets, async (bytes) => {
+        const key = Buffer.from(bytes);
+        expect(await load('HMAC_224', key.toString(encoding))).toEqual({ key });
+      });
+      await fc.assert(property, { seed: fuzzSeed() });
+    },
+  );
 });

@@ -26,8 +26,14 @@ import { summarizeImports } from '../keys/imported-materials.js';
 import { requireState } from '../keys/key.js';
 import { findPrimary } from '../keys/related-keys.js';
 import { commitPrepared, deriveMaterialId, putMaterial } from '../keys/materials.js';
-import { simulatedSeconds, type KeyRecord, type MaterialRecord } from '../records/records.js';
+import {
+  simulatedSeconds,
+  type KeyRecord,
+  type MaterialRecord,
+  type StoredKey,
+} from '../records/records.js';
 import type { KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
+import { digestSeedPolicy } from './seed-policy.js';
 import { enabledAt, type Rotation } from '../keys/rotation-schedule.js';
 
 /** A key with fixed id and material, for test fixtures. */
@@ -54,6 +60,8 @@ export interface KeySeed {
   /** with the prefix `alias/` */
   readonly aliases: readonly string[];
   readonly grants: readonly GrantTerms[];
+  /** why the key must not be created. One that exists is still accepted */
+  readonly objection?: string | undefined;
   /** other parameters of CreateKey */
   readonly params: Pick<
     KmsParams<'CreateKey'>,
@@ -62,11 +70,14 @@ export interface KeySeed {
 }
 
 /**
- * Whether the seed's key exists. An existing key is not changed, even if it differs from the seed.
+ * Finds the seed's key. Only its policy follows the seed (seed-policy.ts).
  * @throws KeyspanConfig when the id belongs to a key with other material, or in another account or
  * region
  */
-export function isSeeded({ records }: Pick<KmsContext, 'records'>, seed: KeySeed): boolean {
+export function findSeeded(
+  { records }: Pick<KmsContext, 'records'>,
+  seed: KeySeed,
+): StoredKey | undefined {
   const { id, account, region, materials } = seed;
   if (records.isElsewhere(seed)) {
     throw seedConflict(`The key ${id} exists in another account or region.`);
@@ -75,9 +86,9 @@ export function isSeeded({ records }: Pick<KmsContext, 'records'>, seed: KeySeed
   if (!key && records.storedKey(account, region, id)) {
     throw seedConflict(`The key ${id} is being deleted.`);
   }
-  if (!key) return false;
+  if (!key) return undefined;
   const known = materials.every((one) => records.material(key, seededMaterialId(seed, one)));
-  if (known) return true;
+  if (known) return key;
   throw seedConflict(
     `The key ${id} exists with other key material (${keyArn(region, account, id)}).`,
   );
@@ -100,9 +111,11 @@ export async function seedKey(
   seed: KeySeed,
 ): Promise<KmsResponse> {
   const isReplica = seed.primaryRegion !== undefined;
-  const { arnAccount } = seed;
+  const { arnAccount, objection } = seed;
+  if (objection !== undefined && !isReplica) throw seedConflict(objection);
   const requested = newKey(kms, request, seed.id, { isSeeded: true, isReplica });
-  const base = arnAccount === undefined ? requested : { ...requested, arnAccount };
+  const seedPolicy = digestSeedPolicy(seed.params.Policy);
+  const base = { ...requested, seedPolicy, ...(arnAccount !== undefined && { arnAccount }) };
   checkAliases(kms, seed);
   const arn = keyArn(base.region, base.account, base.id);
   for (const terms of seed.grants) requireGrantable({ ...base, arn }, terms);

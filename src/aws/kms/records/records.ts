@@ -31,7 +31,7 @@ import { decodeKeyStore, type StoredKeyStore } from './key-store-records.js';
  * KMS's stored records, with one schema for each kind, and their parsed versions in the cache. A
  * record is parsed once per change, which also precomputes values that requests need.
  */
-const KEY_VERSION = 6;
+const KEY_VERSION = 7;
 const MATERIAL_VERSION = 3;
 const ALIAS_VERSION = 1;
 
@@ -80,6 +80,8 @@ const keyFields = {
   createdAt: time,
   policy: content,
   principalIds: principalIdsSchema,
+  /** the digest of the policy that a seed last gave; absent if none has been noted */
+  seedPolicy: optional(text({ max: 64 })),
   multiRegion: flag,
   /** for a multi-Region key: the region of the primary key */
   primaryRegion: optional(region),
@@ -320,6 +322,7 @@ export function decodeKey(entry: Entry): StoredKey {
     createdAt: key.createdAt,
     policy: key.policy,
     principalIds: key.principalIds,
+    seedPolicy: key.seedPolicy,
     multiRegion: key.multiRegion,
     primaryRegion: key.primaryRegion,
     replicaRegions: key.replicaRegions,

@@ -240,11 +240,11 @@ describe('a seeded multi-Region key', () => {
 });
 
 describe('an existing key', () => {
-  test('is not changed', async () => {
+  test('is not changed, apart from its policy', async () => {
     await using at = await KmsFixture.open();
     await at.kms.seedKey(makeSeed(), newCall());
     const before = await at.call('DescribeKey', { KeyId: ID });
-    const params = { Description: 'another', Policy: makePolicy(allow(ALICE.principal.arn)) };
+    const params = { Description: 'another' };
     const changed = makeSeed({ params, isEnabled: false, aliases: ['alias/new'] });
     expect(await at.kms.seedKey(changed, newCall())).toBe('present');
     expect(await at.call('DescribeKey', { KeyId: ID })).toEqual(before);

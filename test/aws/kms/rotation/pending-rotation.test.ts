@@ -113,9 +113,9 @@ test('the record has the newest version, with and without a rotation in progress
   };
   await at.call('RotateKeyOnDemand', { KeyId });
   const pendingRotation = { startedAt: 1_800_000_000.123, dueMs: 1_800_000_025_123 };
-  expect(await read()).toMatchObject({ v: 6, pendingRotation });
+  expect(await read()).toMatchObject({ v: 7, pendingRotation });
   await pass(at, DURATION_MS);
-  expect(await read()).toMatchObject({ v: 6, onDemandRotations: 1 });
+  expect(await read()).toMatchObject({ v: 7, onDemandRotations: 1 });
 });
 
 test('each of several rotations adds a material, up to the limit', async () => {

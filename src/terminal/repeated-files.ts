@@ -1,9 +1,9 @@
 import { realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command, Option } from 'commander';
+import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { line } from '../core/text/printable-text.js';
-import { note } from './output.js';
 
 export const takesPath = ({ flags }: Option): boolean =>
   /<(?:file|path|dir|directory|folder|socket)>$/.test(flags);
@@ -11,10 +11,10 @@ export const takesPath = ({ flags }: Option): boolean =>
 const identify = (path: string): string => tryOr(() => realpathSync(path), resolve(path));
 
 /**
- * A repeated option keeps only one value. This makes the program warn, before its command runs, if
- * that leaves a file or folder unused. Call it after all commands have been defined.
+ * A repeated option keeps only one value. This makes the program fail, before its command runs, if
+ * that would leave a file or folder unused. Call it after all commands have been defined.
  */
-export function warnOfDroppedFiles(program: Command): void {
+export function refuseRepeatedFiles(program: Command): void {
   const given: { readonly option: Option; readonly path: string }[] = [];
   const listen = (command: Command): void => {
     for (const option of command.options.filter(takesPath)) {
@@ -28,15 +28,15 @@ export function warnOfDroppedFiles(program: Command): void {
   };
   listen(program);
 
-  program.hook('preAction', (_, command) => {
-    for (const [name, used] of Object.entries<string>(command.optsWithGlobals())) {
-      const dropped = given.filter(
-        ({ option, path }) => option.attributeName() === name && identify(path) !== identify(used),
+  program.hook('preAction', () => {
+    for (const { option, path } of given) {
+      const other = given.find(
+        (later) => later.option.name() === option.name() && identify(later.path) !== identify(path),
       );
-      if (!dropped[0]) continue;
-      const flag = `--${dropped[0].option.name()}`;
-      const paths = [...new Set(dropped.map(({ path }) => path))].join(', ');
-      note(line`Warning: ${flag} takes only one path, so ${used} is used instead of ${paths}.`);
+      if (!other) continue;
+      const paths = line`${path} and ${other.path}`;
+      const message = `--${option.name()} takes only one path, but got ${paths}.`;
+      throw new KeyspanError('KeyspanUsage', message);
     }
   });
 }
