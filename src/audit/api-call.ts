@@ -4,6 +4,7 @@ import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
+import { explainBreach } from '../protocol/rules/aws-rules.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
 
@@ -80,6 +81,8 @@ export interface ApiCallEvent {
   readonly denial?: unknown;
   /** the rules of AWS that the request breaks, if Keyspan has accepted it */
   readonly breaches?: readonly RuleBreach[] | undefined;
+  /** see `CallOutcome` */
+  readonly refusedBreach?: RuleBreach | undefined;
   /** see `CallOutcome` */
   readonly wasBlocked?: boolean | undefined;
   /** the enclave for which the response is encrypted */
@@ -263,7 +266,8 @@ function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefi
 }
 
 function formatAdditionalData(event: ApiCallEvent): string {
-  const { reason, answer, newBackingKeyId } = event;
+  const { answer, newBackingKeyId, refusedBreach } = event;
+  const reason = event.reason ?? (refusedBreach && explainBreach(refusedBreach));
   const from = answer?.['SourceKeyMaterialId'];
   const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({
@@ -347,6 +351,8 @@ export interface RefusedCall {
   readonly accessKeyId?: string | undefined;
   readonly userAgent?: string | undefined;
   readonly message?: string | undefined;
+  /** what AWS's message does not say */
+  readonly reason?: string | undefined;
 }
 
 /** Builds the record of a call by an unidentified caller, without its closing brace. */
@@ -373,7 +379,7 @@ export function refusalRecord(
     errorMessage: message && cut(message),
     requestParameters: null,
     responseElements: null,
-    additionalEventData: { door: call.door },
+    additionalEventData: { reason: call.reason, door: call.door },
     requestID: call.requestId,
     eventID: randomUUID(),
     resources: [],

@@ -214,6 +214,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       reason: isKeyspanError(error) ? this.#explain(error, arrival) : undefined,
       denial,
       breaches: code === undefined || code === DRY_RUN ? call.breaches : undefined,
+      refusedBreach: call.refusedBreach,
       wasBlocked: call.wasBlocked,
       hsm,
       refusedBy: call.refusedBy,

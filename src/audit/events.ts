@@ -126,7 +126,7 @@ export interface ConsoleEvent extends OperatorEvent {
   readonly peer: string;
 }
 
-/** A request of an HSM user that breaks one of AWS's uncertain rules. */
+/** A violation of one of AWS's rules that no `ApiCallEvent` carries. */
 export interface BreachEvent {
   readonly breach: RuleBreach;
   readonly action: string;

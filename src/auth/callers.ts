@@ -3,7 +3,7 @@ import { PermissiveKeys, CallerKeys, type PermissiveSettings } from './callers/c
 import { Directory } from './directory/directory.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
-import { isEnforced, listEnforcedKinds, type EnforcementSettings } from './rules/enforcement.js';
+import { isEnforced, type EnforcementSettings } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { readVpcEndpoint, type VpcEndpoint, type VpcSettings } from './request-origin.js';
@@ -55,10 +55,10 @@ export class Callers implements AsyncDisposable {
 
   /** @throws StoreClosed, StoreFailed */
   static async open(options: CallersOptions): Promise<Callers> {
-    const { store, sealer, account, accessKey: configured } = options;
+    const { store, sealer, account, accessKey: configured, enforce, checkPrincipals } = options;
     const keys = await StoredAccessKeys.open({ store, sealer, account, configured });
     try {
-      return new Callers(await Directory.open(store, keys, listEnforcedKinds(options)), options);
+      return new Callers(await Directory.open(store, keys, { enforce, checkPrincipals }), options);
     } catch (error) {
       await keys[Symbol.asyncDispose]();
       throw error;

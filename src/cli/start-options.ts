@@ -21,8 +21,8 @@ const GROUPS: OptionGroups = [
   ['PKCS #11:', 'fips pkcs11-profile pkcs11-group pkcs11-port record-calls'],
   [
     'AWS:',
-    'account auth no-cluster enforce check-principals no-closing-line reports s3-require-tls ' +
-      'time-scale require-waits',
+    'account auth no-cluster enforce no-enforce check-principals no-closing-line reports ' +
+      's3-require-tls time-scale require-waits',
   ],
   ['Beside another emulator:', 'per-service except with keep-aws'],
   ['Network:', 'bind name eni-mode source-vpc source-vpce xks-port metrics faults'],
@@ -42,7 +42,7 @@ A file for --seed. A key without an id gets the same one every time:
 
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
 export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
-  for (const { name, flag, help, type } of flags) {
+  for (const { name, flag, long: bare, help, negatedHelp, type } of flags) {
     // `check` has its own --fips, which only adds rules to the report
     if (help === undefined || command.options.some(({ long }) => long === flag)) continue;
     const option = new Option(flag, help);
@@ -54,6 +54,7 @@ export function withStartOptions(command: Command, flags: typeof FLAGS): Command
     else if (type.kind === 'path' && name !== 'seed') option.argParser((path) => resolve(path));
     else if (type.expected) option.argParser((text) => parseValue(type, text));
     command.addOption(option);
+    if (negatedHelp !== undefined) command.option(`--no-${bare}`, negatedHelp);
   }
   const token = "create a token in Keyspan's own PKCS #11 module; repeatable";
   command.option('--token <label:pin[:so_pin]>', token, each);

@@ -125,6 +125,16 @@ function describeRemote(remote: readonly RemoteListener[]): string[] {
   });
 }
 
+/** @returns nothing if the installation enforces the default rules */
+function describeEnforcement({ settings = {} }: InstallationStatus): string[] {
+  const { enforce, checkPrincipals } = settings;
+  if (enforce === true) return ["rules     all of AWS's rules are enforced"];
+  if (enforce === false && checkPrincipals)
+    return ["rules     only AWS's rules about principals are enforced"];
+  if (enforce === false) return ["rules     AWS's rules are only reported, not enforced"];
+  return checkPrincipals ? ["rules     AWS's rules about principals are enforced too"] : [];
+}
+
 /** Formats the status. */
 export function statusText(status: InstallationStatus): string {
   const { cluster, clusters, tokens, keyStores } = status;
@@ -148,6 +158,7 @@ export function statusText(status: InstallationStatus): string {
     ...(status.endpoints.metrics ? [`metrics   ${status.endpoints.metrics}`] : []),
     ...(status.endpoints.xks ? [`xks       ${status.endpoints.xks}`] : []),
     ...(pkcs11.length > 0 ? [line`pkcs11    ${pkcs11.join(', ')}`] : []),
+    ...describeEnforcement(status),
     ...(status.remote ? describeRemote(status.remote) : []),
     ...(status.activeFaults
       ? [`faults    ${describeFaults(status.activeFaults)}; see ${addHome('keyspan fault list')}`]

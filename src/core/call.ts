@@ -89,6 +89,8 @@ export interface CallOutcome {
   attempts?: Attempt[];
   /** why AWS would refuse the request, although Keyspan does not */
   breaches?: RuleBreach[];
+  /** the violation of an enforced rule for which Keyspan has refused the request */
+  refusedBreach?: RuleBreach | undefined;
   /** set under `--require-waits` if a slow step may have caused the request's refusal */
   wasBlocked?: boolean;
 }
@@ -108,6 +110,7 @@ const IS_FORWARDED = {
   hsmMs: false,
   attempts: false,
   breaches: false,
+  refusedBreach: false,
   wasBlocked: false,
 } as const satisfies Record<keyof CallOutcome, boolean>;
 

@@ -15,6 +15,7 @@ import { FLAGS } from '../settings/flags.js';
 import { readSettings, type Source, type Sources } from '../settings/read-settings.js';
 import { ALL_SETTINGS, nameVariable, SETTINGS, type Settings } from '../settings/settings.js';
 import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
+import { isInsideCheck } from '../home/run-state/run-folder.js';
 import { isFreshCopy } from '../home/home-processes.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
@@ -52,10 +53,10 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
   // the HSMs read this themselves, but validate it here before anything is created
   readPasswordCost();
   requireLogLevel();
-  const flags = FLAGS.filter(({ long }) => long in values).map(
-    ({ name, long, type, default: unset }) =>
-      [name, type.kind === 'switch' ? !unset : values[long]] as const,
-  );
+  const flags = FLAGS.flatMap(({ name, long, type, default: unset }) => {
+    if (`no-${long}` in values) return [[name, false]];
+    return long in values ? [[name, type.kind === 'switch' ? !unset : values[long]]] : [];
+  });
   const config = (values['settings'] as string | undefined) ?? home.config;
   const { settings, sources } = await readSettings({ ...home, config }, Object.fromEntries(flags));
   const { accessKeyId, secretAccessKey, ...others } = settings;
@@ -84,6 +85,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...others,
     ...splitAccount(settings),
     ...given,
+    enforce: chooseEnforcement(settings, { isChecked: 'checked' in values }),
     home,
     isCopy: isFreshCopy(home),
     stored: {
@@ -94,6 +96,18 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     backupFile,
     startedWith,
   };
+}
+
+/**
+ * Unless the user has chosen, a check accepts every violation, so that one run finds them all. So
+ * does a stand-in, like the emulator that it replaces.
+ */
+function chooseEnforcement(
+  { enforce, standIn }: Settings,
+  { isChecked }: { readonly isChecked: boolean },
+): boolean | undefined {
+  if (enforce !== undefined) return enforce;
+  return isChecked || isInsideCheck() || standIn !== undefined ? false : undefined;
 }
 
 function splitAccount({ account, seed }: Settings): Pick<DaemonConfig, 'account' | 'arnAccount'> {
@@ -143,10 +157,11 @@ function parseArguments(argv: readonly string[]): Record<string, unknown> {
   for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'has-mode']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key']) {
+  for (const long of ['detached', 'check', 'checked', 'backup-on-stdin', 'has-own-key']) {
     options[long] = { type: 'boolean' };
   }
-  for (const { long, type } of FLAGS) {
+  for (const { long, type, negatedHelp } of FLAGS) {
+    if (negatedHelp !== undefined) options[`no-${long}`] = { type: 'boolean' };
     const multiple = type.kind === 'list';
     options[long] = { type: type.kind === 'switch' ? 'boolean' : 'string', multiple };
   }

@@ -172,5 +172,5 @@ const createDataPlane = (
     secrets,
     events,
     sessions,
-    rules: { enforce: config.enforce, timeScale: getTimeScale(config), steady },
+    rules: { enforcement: { enforce: config.enforce }, timeScale: getTimeScale(config), steady },
   });

@@ -45,6 +45,11 @@ import { findDaemon, findHsmProcess } from '../home/home-processes.js';
 export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** @internal */
   readonly inheritance?: Inheritance;
+  /**
+   * whether it is the installation of `keyspan check`
+   * @internal
+   */
+  readonly isChecked?: boolean;
 }
 
 /**
@@ -109,7 +114,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { projectSettings, inheritance, ...given }: EphemeralOptions,
+    { projectSettings, inheritance, isChecked, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -131,7 +136,7 @@ export class EphemeralInstallation implements AsyncDisposable {
       detached: true,
       lifeline: true,
       lock,
-      args: file ? ['--settings', file.path] : [],
+      args: [...(file ? ['--settings', file.path] : []), ...(isChecked ? ['--checked'] : [])],
     };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
     this.#child = child;

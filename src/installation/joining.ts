@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import { nameFlag } from '../settings/flags.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
 import type { StartOptions } from './daemon-process.js';
@@ -25,7 +26,7 @@ export const listUnmetFlags = ({ settings }: InstallationStatus, options: StartO
       if (name === 'softhsm' && settings?.['module'] !== options.module) return true;
       return name !== 'seed' && !isDeepStrictEqual(options[option], settings?.[name]);
     })
-    .map(({ long }) => `--${long}`);
+    .map((flag) => nameFlag(flag, options[flag.option]));
 
 /**
  * Applies the two options that a running installation can still honour.

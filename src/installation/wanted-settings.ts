@@ -1,7 +1,7 @@
 // Compares what a command asks for with the settings of an installation that is already running.
 import { isDeepStrictEqual } from 'node:util';
 import type { InstallationStatus, StartSettings } from '../protocol/keyspan/operator.js';
-import { formatFlag, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
+import { nameFlag, PORT_FLAGS, type DaemonOptions } from '../settings/flags.js';
 import { findPorts } from '../settings/last-start.js';
 import { ALL_SETTINGS, nameVariable, type SettingName } from '../settings/settings.js';
 import { readSettingVariables, type SettingValues } from '../settings/variables.js';
@@ -24,7 +24,7 @@ export function listWanted(options: DaemonOptions, file: SettingValues): WantedS
   const variables = readSettingVariables(flags);
   return ALL_SETTINGS.flatMap(({ name, variable = '' }) => {
     const flag = given.find((row) => row.name === name);
-    const [option = `--${flag?.long}`] = flag ? formatFlag(flag, flags[name]) : [];
+    const option = flag ? nameFlag(flag, flags[name]) : '';
     const sources: WantedSetting[] = [
       { name, value: flags[name], source: 'flag', label: option },
       { name, value: variables[name], source: 'variable', label: variable },

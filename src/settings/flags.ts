@@ -30,9 +30,15 @@ export const PORT_FLAGS = FLAGS.filter(({ type }) => type === port);
 
 type Flag = (typeof FLAGS)[number];
 
+/** The flag that gives a setting this value, without an argument. */
+export const nameFlag = ({ long, negatedHelp }: Flag, value: unknown): string =>
+  negatedHelp !== undefined && value === false ? `--no-${long}` : `--${long}`;
+
 /** The command-line arguments that give a setting this value. */
-export function formatFlag({ long, type, default: unset }: Flag, value: unknown): string[] {
+export function formatFlag(flag: Flag, value: unknown): string[] {
+  const { long, type, negatedHelp, default: unset } = flag;
   if (value === undefined) return [];
+  if (negatedHelp !== undefined) return [nameFlag(flag, value)];
   if (type.kind === 'switch') return Boolean(value) === Boolean(unset) ? [] : [`--${long}`];
   return [value as string | number | string[]]
     .flat()

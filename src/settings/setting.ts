@@ -8,6 +8,8 @@ export interface Setting {
   readonly flag?: string;
   /** a flag without a help text is only known to the daemon */
   readonly help?: string;
+  /** the help of `--no-…`, for a switch that means a third thing while it is unset */
+  readonly negatedHelp?: string;
   /** by default the name in upper case, such as `KEYSPAN_XKS_PORT` */
   readonly variable?: string;
   /** applies to one start, so `keyspan.yaml` cannot set it */

@@ -8,10 +8,11 @@ import { findProjectFile, readProjectFile } from '../installation/project-settin
 import { saveInnerRefusals } from '../installation/nested-runs/inner-refusals.js';
 import { findEphemeral } from '../installation/nested-runs/nesting.js';
 import { readOuterCommands } from '../installation/nested-runs/outer-commands.js';
-import { FLAGS } from '../settings/flags.js';
+import { FLAGS, nameFlag } from '../settings/flags.js';
 import { note } from '../terminal/output.js';
 import type { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
+import { isInsideCheck } from '../home/run-state/run-folder.js';
 import { findOriginalHome } from '../home/find-home.js';
 
 export interface SuiteInstallation {
@@ -36,14 +37,16 @@ export async function startForSuite(given: KeyspanOptions): Promise<SuiteInstall
   return reportToOuter(keyspan, outer);
 }
 
-/** Without these two options, tests would pass that the surrounding command is meant to fail. */
+/** These two options decide which tests pass, so they hold as the surrounding command has them. */
 function inheritStrictness(given: KeyspanOptions, { status }: RunningInstallation): KeyspanOptions {
-  const inherits = (name: 'fips' | 'enforce'): boolean =>
-    given[name] === undefined && status.settings?.[name] === true;
+  const inherits = (name: 'fips' | 'enforce', value: boolean): boolean =>
+    given[name] === undefined && status.settings?.[name] === value;
   return {
     ...given,
-    ...(inherits('fips') && { fips: true }),
-    ...(inherits('enforce') && { enforce: true }),
+    ...(inherits('fips', true) && { fips: true }),
+    ...(inherits('enforce', true) && { enforce: true }),
+    // inside a check this is only the default, which must not override the suite's project file
+    ...(inherits('enforce', false) && !isInsideCheck() && { enforce: false }),
   };
 }
 
@@ -59,12 +62,13 @@ async function warnOfDroppedOptions(
   const givenOptions = Object.entries(given).filter(([, value]) => value !== undefined);
   const overridden = new Set(givenOptions.map(([option]) => option));
   const dropped: string[] = [];
-  for (const { name, option, long } of FLAGS) {
+  for (const flag of FLAGS) {
+    const { name, option } = flag;
     if (!(name in flags) || overridden.has(option)) continue;
     const isAnyPort = flags[name] === 0 && name === 'port';
     if (isAnyPort || isDeepStrictEqual(flags[name], settings[name])) continue;
     if (name === 'seed' && (await hasProjectSeed())) continue;
-    dropped.push(`--${long}`);
+    dropped.push(nameFlag(flag, flags[name]));
   }
   if (outer.status.tokens?.length && !given.token && !('seed' in flags)) dropped.push('--token');
   if (dropped.length === 0) return;

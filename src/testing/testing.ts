@@ -34,8 +34,8 @@ let shared: Shared | undefined;
  * need to `process.env`. Call this function in the runner's global setup. Repeated calls share the
  * installation.
  *
- * If the tests run inside `keyspan run`, the new installation inherits `--fips` and `--enforce`
- * from that command, but no other options. You can override both in `options`.
+ * If the tests run inside `keyspan run`, the new installation inherits `--fips`, `--enforce` and
+ * `--no-enforce` from that command, but no other options. You can override them in `options`.
  * @returns a function that releases the installation. The installation stops when every caller has
  * released it
  */

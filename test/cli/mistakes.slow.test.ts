@@ -120,7 +120,7 @@ test('a report that cannot be written is refused before the command runs', async
 test('a command that falls back to the default cluster names the others', async () => {
   const activate = 'cloudhsm-cli cluster activate --password changeme-please';
   expect(await run(activate)).toMatchObject({ code: 1, stderr: '' });
-  const body = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-0aaaaaaa'] };
+  const body = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0aaaaaaa'] };
   await send('CreateCluster', body, CLOUDHSM);
   const [own, other] = await json('cluster list');
   const { stdout, stderr } = await run(activate);

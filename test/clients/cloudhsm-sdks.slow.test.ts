@@ -102,7 +102,11 @@ const toMs = (time: Date | undefined): number => new Date(time ?? 0).getTime();
 
 /** @returns the id of a cluster that has lived and left a backup */
 async function useCluster(call: Call): Promise<string | undefined> {
-  const created = await call('CreateCluster', { HsmType: 'hsm2m.medium', SubnetIds: SUBNETS });
+  const created = await call('CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'FIPS',
+    SubnetIds: SUBNETS,
+  });
   const { ClusterId, CreateTimestamp } = created.Cluster;
   // the JavaScript SDK reads the same time in JSON
   expect(toMs(CreateTimestamp)).toBe(toMs((await account.cluster(ClusterId)).CreateTimestamp));

@@ -67,7 +67,11 @@ const WITH_AWS = { ...MANY_STEPS, tags: 'aws-cli' };
 
 test('commands take a second cluster through its life', WITH_AWS, async () => {
   await step('the commands that status names make a new cluster active', async () => {
-    const body = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-0aaaaaaa', 'subnet-0bbbbbbb'] };
+    const body = {
+      HsmType: 'hsm2m.medium',
+      Mode: 'FIPS',
+      SubnetIds: ['subnet-0aaaaaaa', 'subnet-0bbbbbbb'],
+    };
     const request = { target: 'BaldrApiService.CreateCluster', service: 'cloudhsm', body };
     await awsRequest((await daemon.status()).endpoints.aws, { ...request, region: 'eu-west-1' });
     ({ id } = await cluster());
@@ -237,7 +241,7 @@ test('commands take a second cluster through its life', WITH_AWS, async () => {
 });
 
 test("hsm add returns only when the first HSM has made the cluster's CSR", async () => {
-  const body = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-0aaaaaaa'] };
+  const body = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0aaaaaaa'] };
   const request = { target: 'BaldrApiService.CreateCluster', service: 'cloudhsm', body };
   const { endpoints } = await daemon.status();
   const created = await awsRequest(endpoints.aws, { ...request, region: 'eu-west-1' });

@@ -255,7 +255,7 @@ describe('the suggested statements allow a request that was denied by', () => {
   test('CloudHSM', async () => {
     const user = await newUser();
     const TagList = [{ Key: 'a', Value: 'b' }];
-    const body = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-0aaaaaaa'], TagList };
+    const body = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0aaaaaaa'], TagList };
     const create = () => call('BaldrApiService.CreateCluster', 'cloudhsm', body, user);
     await repair(create, 'identity', 'identity');
   });

@@ -26,7 +26,7 @@ async function runSuite(flags: string, setup: string, ending: string) {
   const installation = {
     hsms: cluster.hsms.length,
     fips: !!cluster.fips,
-    enforce: !!settings.enforce,
+    enforce: settings.enforce,
   };
   return { code, stderr, installation };
 }
@@ -49,9 +49,18 @@ test("a suite's own options win, and its reasons are shown without a teardown to
     setup,
     'process.exitCode = 1;',
   );
-  expect(installation).toEqual({ hsms: 1, fips: false, enforce: false });
+  expect(installation).toEqual({ hsms: 1, fips: false, enforce: undefined });
   expect(stderr).not.toContain('Warning');
   expect(stderr).toContain(REASON);
+});
+
+test("a suite inherits the run's --no-enforce", async () => {
+  const { stderr, installation } = await runSuite(
+    '--no-enforce',
+    '{ hsms: 1 }',
+    'await release();',
+  );
+  expect({ stderr, enforce: installation.enforce }).toEqual({ stderr: '', enforce: false });
 });
 
 test('a run that passes shows no reasons', async () => {

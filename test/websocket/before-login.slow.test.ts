@@ -30,14 +30,7 @@ const tokens = [{ token: data, signature: data }];
 const signing = { session, key, mechanism: { name: 'ecdsa' }, data };
 const wrapping = { session, wrapping: key, mechanism: { name: 'aes-no-pad' } };
 
-const READING = [
-  'HsmInfo',
-  'UserList',
-  'QuorumList',
-  'QuorumListValues',
-  'MtlsListTrustAnchors',
-  'MtlsGetEnforcement',
-];
+const READING = ['HsmInfo', 'UserList', 'QuorumList', 'QuorumListValues', 'MtlsListTrustAnchors'];
 const AFTER_LOGIN = {
   UserLogout: { session },
   CliExtensionUsed: { session, extension: 'mfa-disable' },
@@ -78,6 +71,7 @@ const ANY_ROOT = ['ok', DENIED, 'ok', DENIED, DENIED];
 const UNKNOWN = Object.keys(CLIENTS).map(() => 'UnknownOperationException');
 const TABLE: [action: string, params: object, outcomes: string[]][] = [
   ...READING.map((action) => [action, {}, unlessKmsOnly('ok')]),
+  ['MtlsGetEnforcement', {}, unlessKmsOnly('KeyspanRefused')],
   ['Subscribe', { Events: ['hsm'] }, unlessKmsOnly('ok')],
   ['UserMfaTokens', user, unlessKmsOnly('ok')],
   ['UserLogin', { ...user, username: 'nobody', password }, unlessKmsOnly('HsmCredentialsRefused')],

@@ -1,7 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
-import { ExplainedError } from '../../core/errors/explained-error.js';
 import { isRoleToken, ROLE_TOKEN_PREFIX } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -25,6 +24,18 @@ const WITH_OTHER_TOKEN = {
   ...WITHOUT_TOKEN,
   subject: "a request with a role's access key has another role's session token",
 } as const satisfies AwsBreach;
+
+/** The refusal of the rule `session-token`, which comes before a request has a `Call`. */
+export class SessionTokenError extends KeyspanError {
+  readonly breach: AwsBreach;
+  readonly principal: Principal;
+
+  constructor(breach: AwsBreach, principal: Principal) {
+    super('UnrecognizedClientException', INVALID_TOKEN);
+    this.breach = breach;
+    this.principal = principal;
+  }
+}
 
 export const isRoleKeyId = (id: string): boolean => KEY_ID.test(id);
 
@@ -77,13 +88,12 @@ export class RoleKeys {
   find(id: string, token?: string): AccessKey | undefined {
     const key = this.#findKey(id);
     if (!key || token === key.token || (!key.token && isRoleToken(token))) return key;
-    const refusal = 'UnrecognizedClientException';
     // a script may switch to another role's key, and leave the first one's token in the environment
-    if (token !== undefined && !isRoleToken(token)) throw new KeyspanError(refusal, INVALID_TOKEN);
+    if (token !== undefined && !isRoleToken(token))
+      throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
     const breach = token === undefined ? WITHOUT_TOKEN : WITH_OTHER_TOKEN;
     if (!this.#options.requiresToken) return { ...key, breach };
-    const reason = `${breach.subject} [${breach.rule}]`;
-    throw new ExplainedError(refusal, reason, INVALID_TOKEN);
+    throw new SessionTokenError(breach, key.principal);
   }
 
   #findKey(id: string): RoleKey | undefined {

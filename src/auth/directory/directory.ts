@@ -9,7 +9,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
-import type { AwsRuleKind } from '../../protocol/rules/aws-rule.js';
+import type { EnforcementSettings } from '../rules/enforcement.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';
@@ -66,7 +66,7 @@ const DENY_ALL = JSON.stringify({
  */
 export class Directory implements Identities, AsyncDisposable {
   readonly keys: StoredAccessKeys;
-  readonly enforced: readonly AwsRuleKind[];
+  readonly enforcement: EnforcementSettings;
   observer: PermissionObserver | undefined;
   isUnderTest = false;
   #lastingObserver: PermissionObserver | undefined;
@@ -88,13 +88,13 @@ export class Directory implements Identities, AsyncDisposable {
 
   private constructor(parts: {
     keys: StoredAccessKeys;
-    enforced: readonly AwsRuleKind[];
+    enforcement: EnforcementSettings;
     store: Store;
     snapshot: WatchCache<DirectoryEntry>;
     changes: { count: number };
   }) {
     this.keys = parts.keys;
-    this.enforced = parts.enforced;
+    this.enforcement = parts.enforcement;
     this.#store = parts.store;
     this.#cache = parts.snapshot;
     this.#changes = parts.changes;
@@ -106,7 +106,7 @@ export class Directory implements Identities, AsyncDisposable {
   static async open(
     store: Store,
     keys: StoredAccessKeys,
-    enforced: readonly AwsRuleKind[] = [],
+    enforcement: EnforcementSettings = {},
   ): Promise<Directory> {
     const changes = { count: 0 };
     const cache = await WatchCache.open(store, KEYSPACE.iam, decodeIamRecord, {
@@ -114,7 +114,7 @@ export class Directory implements Identities, AsyncDisposable {
         changes.count += 1;
       },
     });
-    return new Directory({ keys, enforced, store, snapshot: cache, changes });
+    return new Directory({ keys, enforcement, store, snapshot: cache, changes });
   }
 
   /**

@@ -1,5 +1,5 @@
 import { tryOr } from '../../core/fallback.js';
-import type { AwsRuleKind } from '../../protocol/rules/aws-rule.js';
+import type { Enforcer } from '../rules/enforcement.js';
 import type { PermissionObserver } from './permission-observer.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Organization } from '../organization.js';
@@ -46,13 +46,11 @@ export type LinkedService =
   | 'mrk.kms.amazonaws.com';
 
 /** What other services need from IAM. */
-export interface Identities {
+export interface Identities extends Enforcer {
   /** records the permissions that are used */
   readonly observer?: PermissionObserver | undefined;
   /** true while a command runs with `--as`, when every caller is treated as under test */
   readonly isUnderTest?: boolean;
-  /** the kinds of AWS's rules that refuse a request; the others only report it */
-  readonly enforced?: readonly AwsRuleKind[];
   /**
    * An unknown principal has no policies. This runs for every request, so it must not do I/O.
    */

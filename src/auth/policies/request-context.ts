@@ -2,6 +2,7 @@ import { principalArn, type IamIdentity, type Identities } from './identities.js
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
+import { isEnforced } from '../rules/enforcement.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The properties of a request that are common to all services. */
@@ -74,7 +75,7 @@ export class RequestContext implements ConditionContext {
   }
 
   get isPartitionEnforced(): boolean | undefined {
-    return this.#caller.identities?.enforced?.includes('partition');
+    return isEnforced(this.#caller.identities, 'parameter-partition');
   }
 
   get(key: string): readonly string[] | undefined {

@@ -17,7 +17,7 @@ import { explain } from '../policies/explain.js';
 import type { Identities, LinkedService } from '../policies/identities.js';
 import type { ObservedAuthorization } from '../policies/permission-observer.js';
 import { parsePrincipal } from '../principal.js';
-import { isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
+import { isEnforced, noteBreach, noteRefusal, type RuledRequest } from './enforcement.js';
 
 interface Request extends RuledRequest {
   readonly action: string;
@@ -29,18 +29,20 @@ interface Dependency {
   readonly checks: readonly ObservedAuthorization[];
   /** whether Keyspan lacks some of the condition keys that AWS may set for the resource */
   readonly lacksKeys?: boolean;
+  /** whether creating the service-linked role needs no permission once the role exists */
+  readonly linksOnlyOnce?: boolean;
   /** creates AWS's error */
   readonly refuse: (check: Authorization, reason: DenyReason) => Error;
 }
 
 /**
- * Refuses a request that lacks a permission if the rule is enforced, which it always is for the
- * role of `--as`. Otherwise it records the breach and returns.
+ * Records a request that lacks a permission, and refuses it if the rule is enforced. The role of
+ * `--as` always gets an ordinary denial instead.
  */
 export function requireDependent(
   identities: Identities | undefined,
   { action, caller, call }: RuledRequest & { readonly action: string },
-  { rule: certain, checks, lacksKeys, refuse }: Dependency,
+  { rule: certain, checks, lacksKeys, linksOnlyOnce, refuse }: Dependency,
 ): void {
   const missing = checks.flatMap((check) => {
     const decision = evaluate(check.request, check.policies);
@@ -53,14 +55,20 @@ export function requireDependent(
   for (const check of checks) identities?.observer?.note({ ...check, isUncertain });
   if (!first) return;
   const isUnderTest = caller.principal.isUnderTest ?? identities?.isUnderTest;
-  if (!isUncertain && (isUnderTest || isEnforced(identities, rule)))
-    throw refuse(first.check, first.reason);
+  if (!isUncertain && isUnderTest) throw refuse(first.check, first.reason);
   const lacking = missing.map(({ check }) => check.request.action).join(', ');
   const verb = isInDoubt ? 'may lack' : 'lacks';
   const subject = `the caller of ${action} ${verb} ${lacking}`;
   const advice = `Add ${lacking} to the caller's policy.`;
-  noteBreach(call, { rule, subject, ...(WITH_VARYING_ACTIONS.has(rule) && { advice }) });
+  const breach = { rule, subject, ...(WITH_VARYING_ACTIONS.has(rule) && { advice }) };
+  const lacksOnlyLink = missing.every(({ check }) => check.request.action === LINK_ACTION);
+  const doubt = linksOnlyOnce && lacksOnlyLink ? 'real-account' : undefined;
+  if (!isEnforced(identities, rule, doubt)) return noteBreach(call, breach);
+  noteRefusal(call, breach);
+  throw refuse(first.check, first.reason);
 }
+
+const LINK_ACTION = 'iam:CreateServiceLinkedRole';
 
 /** The rules whose own advice cannot name the actions that are missing. */
 const WITH_VARYING_ACTIONS: ReadonlySet<AwsRuleId> = new Set([
@@ -92,7 +100,7 @@ export function requireKeyStorePermissions(parts: AccessParts, request: Request)
     { action: 'cloudhsm:DescribeClusters', resource: '*' },
     ...unlessRoleExists(parts, linkPermission(request, 'cks.kms.amazonaws.com')),
   ];
-  requireOfAccount(parts, request, { rule: 'key-store-permission', needed });
+  requireOfAccount(parts, request, { rule: 'key-store-permission', needed, linksOnlyOnce: true });
 }
 
 export function requireClusterPermission(parts: AccessParts, request: Request): void {
@@ -128,7 +136,7 @@ function networkPermission({ caller: { region, principal } }: Request, action: s
 }
 
 const linkPermission = ({ caller }: Request, service: LinkedService): Permission => ({
-  action: 'iam:CreateServiceLinkedRole',
+  action: LINK_ACTION,
   resource: serviceRoleArn(caller.principal.account, service),
   conditions: () => [['iam:awsservicename', [service]]],
 });
@@ -136,7 +144,7 @@ const linkPermission = ({ caller }: Request, service: LinkedService): Permission
 const unlessRoleExists = ({ identities }: AccessParts, link: Permission): Permission[] =>
   identities?.of(parsePrincipal(link.resource)).arn === undefined ? [link] : [];
 
-interface AccountDependency extends Pick<Dependency, 'rule' | 'lacksKeys'> {
+interface AccountDependency extends Pick<Dependency, 'rule' | 'lacksKeys' | 'linksOnlyOnce'> {
   readonly needed: readonly Permission[];
   readonly code?: ErrorCode;
 }

@@ -9,6 +9,7 @@ import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
 import { applyRule, type RuledRequest } from './enforcement.js';
 import { adviseOnPartition } from './partitions.js';
+import { describeDeleted } from './recreated-principals.js';
 import { readServicePrincipal } from './service-principals.js';
 
 const RULE_BY_PLACE = {
@@ -61,9 +62,7 @@ function judge(
   }
   const principal = readPrincipal(isAccount(name) ? rootArn(name) : name);
   if (!principal || identities.of(principal).arn !== undefined) return undefined;
-  if (formerIds?.some(([arn]) => arn === name)) {
-    return { rule: 'deleted-principal', subject: naming(`the deleted ${shortenArn(name)}`) };
-  }
+  if (formerIds?.some(([arn]) => arn === name)) return describeDeleted(name);
   if (principal.account !== caller.account && !identities.hasPrincipals?.(principal.account)) {
     return { rule: 'other-account', subject: naming(name) };
   }

@@ -3,7 +3,13 @@ import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
 import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
-import { applyRule, isEnforced, noteBreach, type RuledRequest } from './enforcement.js';
+import {
+  applyRule,
+  isEnforced,
+  noteBreach,
+  noteRefusal,
+  type RuledRequest,
+} from './enforcement.js';
 import { noteUnknownVariables } from './placeholders.js';
 
 export const adviseOnPartition = (): string =>
@@ -50,8 +56,8 @@ export function checkConditions(request: RuledRequest, document: PolicyDocument)
 const RESOURCE_PARAMETER = /(?:Id|Arn|Boundary)$/;
 
 /**
- * In other partitions, lets parameters that begin with `arn:aws:` find their resource. Under
- * enforcement they stay as they are, and find nothing.
+ * In other partitions, lets parameters that begin with `arn:aws:` find their resource. If the rule
+ * is enforced, they stay as they are, and find nothing.
  */
 export function localizeParams<P extends object>(
   identities: Identities | undefined,
@@ -59,12 +65,17 @@ export function localizeParams<P extends object>(
   params: P,
 ): P {
   const rule = 'parameter-partition';
-  if (getAwsPartition() === 'aws' || isEnforced(identities, rule)) return params;
+  if (getAwsPartition() === 'aws') return params;
   let localized = params;
   for (const [name, value] of Object.entries(params)) {
     if (typeof value !== 'string' || !RESOURCE_PARAMETER.test(name)) continue;
     if (localizeArn(value) === value) continue;
-    noteBreach(call, { rule, subject: `${name} has the partition aws, not ${getAwsPartition()}` });
+    const subject = `${name} has the partition aws, not ${getAwsPartition()}`;
+    if (isEnforced(identities, rule)) {
+      noteRefusal(call, { rule, subject });
+      return params;
+    }
+    noteBreach(call, { rule, subject });
     localized = { ...localized, [name]: localizeArn(value) };
   }
   return localized;

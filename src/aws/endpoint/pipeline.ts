@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Events } from '../../audit/events.js';
 import type { AccessKeys } from '../../auth/callers/credentials.js';
+import { SessionTokenError } from '../../auth/callers/role-keys.js';
 import { DroppedResponse, type ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -9,6 +10,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
+import { explainBreach } from '../../protocol/rules/aws-rules.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';
 import { refuseOtherService } from './other-services.js';
@@ -132,8 +134,15 @@ export class Pipeline {
     const { sourceIp: peer, userAgent } = origin;
     const asked = codec.readAction(exchange);
     const known = { requestId, userAgent, message, vpcEndpointId: origin.vpcEndpoint?.id };
-    const call = asked && { ...asked, ...readCredential(head), ...known };
+    // S3 has an error of its own for it
+    const ofRule = [error, error.cause].find((cause) => cause instanceof SessionTokenError);
+    const reason = ofRule && explainBreach(ofRule.breach);
+    const call = asked && { ...asked, ...readCredential(head), ...known, reason };
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
+    if (!ofRule || !asked) return;
+    const { breach, principal } = ofRule;
+    const action = `${asked.service}:${asked.action}`.slice(0, LIMITS.audit_text_max_chars);
+    this.#options.events.breachEvent({ breach, action, caller: principal.arn, requestId });
   }
 
   #noteUnserved(codec: Codec, exchange: Exchange, missing: string | undefined): void {

@@ -9,20 +9,10 @@ import {
 } from '../../auth/policies/action-conditions.js';
 import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
 import { formatDenial } from '../../auth/policies/denial.js';
-import {
-  denyImplicitly,
-  evaluate,
-  ownPolicies,
-  type Policies,
-} from '../../auth/policies/evaluate.js';
+import { denyImplicitly, evaluate, ownPolicies } from '../../auth/policies/evaluate.js';
 import { cachedPolicy } from '../../auth/policies/policy-document.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
-import {
-  parsePrincipal,
-  readPrincipal,
-  type Principal,
-  type PrincipalSession,
-} from '../../auth/principal.js';
+import { parsePrincipal, readPrincipal, type PrincipalSession } from '../../auth/principal.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
 import {
@@ -252,20 +242,22 @@ function authorized(
     const message = formatDenial(refused, denyImplicitly('resource-based policy'));
     throw new DeniedError('AccessDeniedException', message, `There is no role ${resource}.`);
   }
-  const policies = { ...ownPolicies(identity), resource: getTrustPolicy(parts, role, principal) };
+  const trust = { document: cachedPolicy(role.trust, 'trust'), principalIds: role.principalIds };
+  const document = selectPolicy(parts.directory, trust, principal);
+  const policies = { ...ownPolicies(identity), resource: { document, account: role.account } };
   const checks = actions.map((action) => ({
     request: accessRequest(access, { action, resource, conditions }, caller),
     policies,
   }));
   for (const check of checks) parts.directory.observer?.note({ ...check, link: call.requestId });
+  if (checks.some((check) => reliesOnPredecessor(parts.directory, trust, check))) {
+    noteRecreated(parts.directory, { caller, call }, 'trust policy');
+  }
   for (const { request } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;
     const message = formatDenial(request, decision);
     throw new DeniedError('AccessDeniedException', message, explainDenial(checks));
-  }
-  if (checks.some((check) => reliesOnPredecessor(parts.directory, role.principalIds, check))) {
-    noteRecreated(parts.directory, { caller, call }, 'trust policy');
   }
   return role;
 }
@@ -282,15 +274,6 @@ const conditionsFor = (
     sourceIdentity: attributes.sourceIdentity,
     transitiveTagKeys: attributes.transitive,
   });
-
-function getTrustPolicy(
-  { directory }: IamParts,
-  { trust, principalIds, account }: StoredRole,
-  caller: Principal,
-): Policies['resource'] {
-  const bound = { document: cachedPolicy(trust, 'trust'), principalIds };
-  return { document: selectPolicy(directory, bound, caller), account };
-}
 
 /** @throws ValidationException */
 function checkDuration(seconds: number, role: StoredRole, { principal }: AwsCaller): void {

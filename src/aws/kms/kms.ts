@@ -420,7 +420,7 @@ export class Kms implements AsyncDisposable {
       origin: { ...relatedCaller.origin, viaService: 'kms', vpcEndpoint: undefined },
     };
     // the caller sent one request, whose own record has the breaches
-    const call = { ...arrival.call, breaches: [] };
+    const call = { ...arrival.call, breaches: [], refusedBreach: undefined };
     this.#service.answered({ ...arrival, action, caller, call, request }, response);
   }
 

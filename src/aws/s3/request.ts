@@ -49,7 +49,7 @@ export interface S3Request {
   readonly headers: ReadonlyMap<string, string>;
   readonly body: RequestBody;
   readonly caller: S3Caller;
-  readonly call: Pick<Call, 'breaches'>;
+  readonly call: Pick<Call, 'breaches' | 'refusedBreach'>;
 }
 
 /** Decrypted data. It keeps files open until it is disposed of. */

@@ -208,6 +208,7 @@ export class S3 implements AsyncDisposable {
       ...describeCall(action, request, response),
       note: response?.note,
       breaches: response && request.call.breaches,
+      refusedBreach: request.call.refusedBreach,
       code: error?.code,
       message: error?.message,
       detail: error?.detail,

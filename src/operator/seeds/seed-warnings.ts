@@ -3,7 +3,7 @@ import { isEnforced } from '../../auth/rules/enforcement.js';
 import type { RuleBreach } from '../../core/call.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { line } from '../../core/text/printable-text.js';
-import { AWS_RULES, type AwsRuleId } from '../../protocol/rules/aws-rules.js';
+import { explainBreach, type AwsRuleId } from '../../protocol/rules/aws-rules.js';
 import type { Seed } from './seed-file.js';
 
 const IDS_SHOWN_MAX = 5;
@@ -57,10 +57,10 @@ const VOIDING: readonly string[] = [
 
 /** The breaches that must not wait for a check. */
 export function warnOfBreaches(breaches: readonly RuleBreach[], identities: Identities): string[] {
-  const warnings = breaches.flatMap(({ subject, advice, rule: id }) => {
-    const rule = id as AwsRuleId;
+  const warnings = breaches.flatMap((breach) => {
+    const rule = breach.rule as AwsRuleId;
     if (!VOIDING.includes(rule) && !isEnforced(identities, rule)) return [];
-    return line`Warning: ${subject} [${rule}]. ${advice ?? AWS_RULES[rule].advice}`;
+    return line`Warning: ${explainBreach(breach)}`;
   });
   const more = warnings.splice(BREACHES_SHOWN_MAX).length;
   return more > 0

@@ -46,9 +46,9 @@ export interface FailedRequests {
 export interface RequestReport {
   /** how many AWS requests were checked */
   readonly requests: number;
-  /** how many of them failed, and so could not break a rule */
+  /** how many of them failed before any rule could judge them */
   readonly failedRequests: number;
-  /** those, without the ones of set-up commands. The records of 0.7.0 lack it */
+  /** all that failed, without the ones of set-up commands. The records of 0.7.0 lack it */
   readonly failures?: readonly FailedRequests[] | undefined;
   /** how many of them came from Keyspan's own set-up commands, and show nothing of the program */
   readonly setUpRequests: number;

@@ -1,14 +1,22 @@
 // What a rule of AWS consists of, and the parts that certain and uncertain rules share.
 import type { Rule } from './rule.js';
 
-/** Rules are enforced by kind. For example, `--check-principals` enforces `principal`. */
-export const AWS_RULE_KINDS = ['principal', 'permission', 'partition', 'request'] as const;
-export type AwsRuleKind = (typeof AWS_RULE_KINDS)[number];
+/** `--check-principals` enforces the rules of the kind `principal`. */
+export type AwsRuleKind = 'principal' | 'permission' | 'partition' | 'request';
+
+/**
+ * Why AWS might accept a request that breaks a rule in Keyspan.
+ * `real-account`: a principal or a service-linked role may exist only in the real account.
+ * `inferred`: no source states the rule.
+ */
+export type Doubt = 'real-account' | 'inferred';
 
 export interface AwsRule extends Pick<Rule, 'title' | 'problem' | 'reason' | 'advice' | 'source'> {
   readonly kind: AwsRuleKind;
   /** such a rule is never counted or enforced, and the check only mentions an uncertain one */
   readonly outcome?: 'different' | 'uncertain';
+  /** such a rule is counted, but not enforced by default */
+  readonly doubt?: Doubt;
   /** the code of AWS's error, or the codes if they differ between services */
   readonly error?: string;
 }

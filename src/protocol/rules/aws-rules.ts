@@ -1,4 +1,4 @@
-// The ways in which Keyspan's AWS APIs are more lenient than AWS. The check, `--enforce` and
+// The rules of AWS that Keyspan can either enforce or only report. The check, the enforcement and
 // docs/reference/aws-differences.md are made from this table.
 import type { RuleBreach } from '../../core/call.js';
 import {
@@ -13,6 +13,7 @@ import { UNCERTAIN_AWS_RULES } from './uncertain-aws-rules.js';
 
 const MISSING = {
   kind: 'principal',
+  doubt: 'real-account',
   reason: 'AWS accepts only users and roles that exist',
   advice: 'Create the user or role first, or declare it in a seed.',
 } as const;
@@ -89,6 +90,7 @@ const CERTAIN_RULES = {
   },
   'parameter-partition': {
     ...PARTITION,
+    doubt: 'inferred',
     title: 'a parameter that begins with arn:aws: in another partition',
     problem: 'AWS cannot find a resource by an ARN from another partition',
     error: 'the error for a resource that does not exist',
@@ -113,6 +115,7 @@ const CERTAIN_RULES = {
   },
   'cluster-permission': {
     ...PERMISSION,
+    doubt: 'real-account',
     title: 'creating the first cluster without iam:CreateServiceLinkedRole',
     problem: 'CloudHSM refuses to create the first cluster, because a permission is missing',
     reason: "CloudHSM uses the caller's permissions to create its service-linked role",
@@ -286,3 +289,7 @@ export const AWS_RULES: Readonly<Record<AwsRuleId, AwsRule>> = TABLE;
 export interface AwsBreach extends RuleBreach {
   readonly rule: AwsRuleId;
 }
+
+/** For an audit record or a warning. */
+export const explainBreach = ({ rule, subject, advice }: RuleBreach): string =>
+  `${subject} [${rule}]. ${advice ?? AWS_RULES[rule as AwsRuleId].advice}`;

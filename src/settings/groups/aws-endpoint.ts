@@ -62,14 +62,17 @@ export const ENDPOINT_SETTINGS = {
    */
   singleAccount: { type: types.boolean, default: false },
 
-  /** See [Differences from AWS](docs/reference/aws-differences.md). */
+  /**
+   * If it is unset, Keyspan refuses what AWS certainly refuses. `false` or `--no-enforce` only
+   * reports it. See [Differences from AWS](docs/reference/aws-differences.md).
+   */
   enforce: {
     type: types.boolean,
-    default: false,
     flag: '--enforce',
-    help: 'refuse the AWS requests that AWS would refuse, instead of only reporting them',
+    help: "enforce all of AWS's rules, including those about principals that Keyspan lacks",
+    negatedHelp: "accept the requests that break AWS's rules, and only report them",
   },
-  /** At the end, print how many requests AWS would have refused, if there were any. */
+  /** At the end, print how many accepted requests AWS would have refused, if there were any. */
   closingLine: {
     type: types.boolean,
     default: true,

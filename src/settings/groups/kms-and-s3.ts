@@ -39,7 +39,7 @@ export const KMS_AND_S3_SETTINGS = {
     type: types.boolean,
     default: false,
     flag: '--check-principals',
-    help: "like --enforce, but only for AWS's rules about IAM users and roles",
+    help: "enforce all of AWS's rules about IAM users and roles, including missing ones",
   },
   /**
    * How long it takes for a grant to start or stop working after you create, retire or revoke it.

@@ -35,7 +35,8 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
   clearReports(plan, listRunInputs(run));
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { expectErrors, failOnWaste } = plan;
-  return await runOnce(run, {
+  const checked = { ...run, settings: { ...run.settings, isChecked: true } };
+  return await runOnce(checked, {
     request: { check: plan.target, programs: plan.programs },
     expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
     conclude: (finished, expectsCalls) =>

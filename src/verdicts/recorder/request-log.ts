@@ -194,7 +194,8 @@ export class RequestLog implements CallWatcher {
   }
 
   #list(event: ApiCallEvent): void {
-    const { requestId, breaches = [] } = event;
+    const { requestId, refusedBreach } = event;
+    const breaches = refusedBreach ? [refusedBreach] : (event.breaches ?? []);
     const resource = shortenName(event.resource);
     const { arn: caller } = event.caller.principal;
     const name = nameAction(event);
@@ -207,7 +208,7 @@ export class RequestLog implements CallWatcher {
       if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#addDenial(event);
-      if (error) this.#failed += 1;
+      if (error && !refusedBreach) this.#failed += 1;
       if (error && lacksWait(event)) {
         const test = this.#findTest(event);
         this.#waits.noteRefusal(event, { caller, resource, requestId, test });

@@ -4,15 +4,15 @@ import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { runScript } from '../../support/aws/role-project.js';
 
-let plain: CloudHsmAccount;
+let lenient: CloudHsmAccount;
 let strict: CloudHsmAccount;
 beforeAll(async () => {
   const settings = { allowHsm1: true };
-  plain = await CloudHsmAccount.open({ settings });
-  strict = await CloudHsmAccount.open({ settings, enforce: true });
+  lenient = await CloudHsmAccount.open({ settings, enforce: false });
+  strict = await CloudHsmAccount.open({ settings });
 });
 afterAll(async () => {
-  for (const account of [plain, strict]) await account?.[Symbol.asyncDispose]();
+  for (const account of [lenient, strict]) await account?.[Symbol.asyncDispose]();
 });
 
 /** Returns what the installation's record has gained through the work. */
@@ -25,15 +25,15 @@ async function record({ daemon: { home } }: CloudHsmAccount, work: () => Promise
 
 const NOTHING = { findings: [], notes: [] };
 
-test('a plain installation creates a cluster without Mode, and records a finding', async () => {
-  const recorded = await record(plain, async () => {
-    expect(await plain.create({ Mode: undefined })).toMatchObject({ Mode: 'FIPS' });
+test('--no-enforce creates a cluster without Mode, and records a finding', async () => {
+  const recorded = await record(lenient, async () => {
+    expect(await lenient.create({ Mode: undefined })).toMatchObject({ Mode: 'FIPS' });
   });
   const finding = { rule: 'cluster-mode', kind: 'request', outcome: 'refused' };
   expect(recorded).toMatchObject({ findings: [finding], notes: [] });
 });
 
-test("--enforce refuses it with AWS's error, and creates nothing", async () => {
+test("a plain installation refuses it with AWS's error, and creates nothing", async () => {
   const countClusters = async () =>
     (await callOperator(strict.daemon.home, 'Status')).clusters.length;
   const before = await countClusters();
@@ -43,7 +43,7 @@ test("--enforce refuses it with AWS's error, and creates nothing", async () => {
       message: 'Mode is a required argument for this hsm type',
     });
   });
-  expect(recorded).toEqual(NOTHING);
+  expect(recorded).toMatchObject({ findings: [{ rule: 'cluster-mode' }], notes: [] });
   expect(await countClusters()).toBe(before);
 });
 

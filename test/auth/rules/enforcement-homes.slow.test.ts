@@ -34,6 +34,10 @@ test('the rules about key stores and HSM users', async () => {
       KeyStorePassword: 'top-secret!',
     });
 
+  const DENIED = /^AccessDeniedException: .* cloudhsm:DescribeClusters /;
+  expect(await settle(create())).toMatch(DENIED);
+
+  await scene.restart({ enforce: false });
   await startCheck(scene.account.daemon.home);
   await create();
   await scene.loginAsKmsUser();
@@ -47,15 +51,34 @@ test('the rules about key stores and HSM users', async () => {
   expect(JSON.stringify(report)).not.toContain('top-secret');
 
   await scene.restart({ enforce: true });
-  expect(await settle(create())).toMatch(/^AccessDeniedException: .* cloudhsm:DescribeClusters /);
+  expect(await settle(create())).toMatch(DENIED);
   // the service-linked role exists by now
   await permit('kms:*', 'cloudhsm:DescribeClusters');
   await create();
 });
 
-test('a home keeps its partition and its ids, which only enforcement shows', async () => {
+test("only --enforce asks for a key store's service-linked role, which AWS may have", async () => {
+  for (const [enforce, answer] of [
+    [undefined, /^CloudHsmClusterNotFoundException/],
+    [true, /^AccessDeniedException: .* iam:CreateServiceLinkedRole /],
+  ] as const) {
+    await using scene = new RuleScene();
+    await scene.start({ enforce });
+    const { root } = await prepare(scene);
+    await root.permit('app', allow(['kms:*', 'cloudhsm:DescribeClusters']));
+    const creation = (await root.assume('app')).kms('CreateCustomKeyStore', {
+      CustomKeyStoreName: 'ours',
+      CloudHsmClusterId: 'cluster-22222222222',
+      TrustAnchorCertificate: 'a certificate',
+      KeyStorePassword: 'topsecret',
+    });
+    expect(await settle(creation)).toMatch(answer);
+  }
+});
+
+test('a home keeps its partition and its ids, which only --no-enforce hides', async () => {
   await using scene = new RuleScene();
-  await scene.start();
+  await scene.start({ enforce: false });
   const { root, KeyId, share, app, id } = await prepare(scene);
   await Promise.all([share(app), root.shareBucket(app), root.createRole('next', app)]);
   await root.grant(KeyId, app);
@@ -70,7 +93,7 @@ test('a home keeps its partition and its ids, which only enforcement shows', asy
   ];
   for (const text of await read()) expect(text).toContain(`"${app}"`);
   await scene.daemon.down();
-  await scene.start({ checkPrincipals: true, region: undefined });
+  await scene.start({ region: undefined });
   for (const text of await read()) expect(text).toContain(`"${id}"`);
 });
 
@@ -82,28 +105,33 @@ test('an existing home does not move to another partition', async () => {
   expect(await (await scene.begin()).createKey()).toMatch(/^arn:aws:kms:us-gov-west-1:/);
 });
 
-test('a seed that says arn:aws works in GovCloud, and its grants are bound', async () => {
-  await using scene = new RuleScene();
-  const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
-  const attached = ['arn:aws:iam::aws:policy/IAMReadOnlyAccess'];
-  const grants = [{ grantee: `arn:aws:iam::${ACCOUNT}:role/app`, operations: ['Encrypt'] }];
-  const seed = scene.daemon.writeSeed({
-    accounts: {
-      [ACCOUNT]: {
-        roles: [
-          { name: 'app', trust },
-          { name: 'reader', trust, attached },
-        ],
+test.for([undefined, true])(
+  'a seed with arn:aws works in GovCloud, and binds its grants (enforce: %s)',
+  async (enforce) => {
+    await using scene = new RuleScene();
+    const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));
+    const attached = ['arn:aws:iam::aws:policy/IAMReadOnlyAccess'];
+    const grants = [{ grantee: `arn:aws:iam::${ACCOUNT}:role/app`, operations: ['Encrypt'] }];
+    const seed = scene.daemon.writeSeed({
+      accounts: {
+        [ACCOUNT]: {
+          roles: [
+            { name: 'app', trust },
+            { name: 'reader', trust, attached },
+          ],
+        },
       },
-    },
-    keys: [{ aliases: ['alias/app'], grants }],
-  });
-  await scene.start({ seed, enforce: true });
-  const root = new Actor(scene, ACCOUNT, {});
-  await (await root.assume('reader')).iam('ListRoles', {});
-  await (await root.assume('app')).encrypt('alias/app');
-  expect(await settle((await root.recreate('app')).encrypt('alias/app'))).toMatch(/^AccessDenied/);
-});
+      keys: [{ aliases: ['alias/app'], grants }],
+    });
+    await scene.start({ seed, enforce });
+    const root = new Actor(scene, ACCOUNT, {});
+    await (await root.assume('reader')).iam('ListRoles', {});
+    await (await root.assume('app')).encrypt('alias/app');
+    expect(await settle((await root.recreate('app')).encrypt('alias/app'))).toMatch(
+      /^AccessDenied/,
+    );
+  },
+);
 
 interface Choice {
   readonly role: string;
@@ -169,7 +197,7 @@ const mostly = (usual: string, rare: string, weight: number): fc.Arbitrary<strin
 test('random requests have their first finding exactly where --enforce refuses one', async () => {
   await using lenient = new RuleScene();
   await using strict = new RuleScene();
-  await Promise.all([lenient.start(), strict.start({ enforce: true })]);
+  await Promise.all([lenient.start({ enforce: false }), strict.start({ enforce: true })]);
   const step = fc.record({
     kind: fc.constantFrom(...(Object.keys(STEPS) as (keyof typeof STEPS)[]), 'recreate', 'encrypt'),
     role: mostly('app', 'next', 5),
@@ -187,6 +215,7 @@ test('random requests have their first finding exactly where --enforce refuses o
         expect(enforced === 'ok', enforced).toBe(here === 'ok' && !finding);
         if (!finding) continue;
         expect(here).toBe('ok');
+        expect((await strict.report()).findings).toMatchObject([{ rule: finding.rule }]);
         // from here on, the two installations differ
         return void endings.add(finding.rule);
       }

@@ -1,8 +1,9 @@
-// Sends the same requests to two installations, of which one enforces AWS's rules.
+// Sends the same requests to installations that enforce none, some and all of AWS's rules.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
+import { AWS_RULES, type AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import {
+  OPT_IN_RULES,
   prepare,
   RuleScene,
   settle,
@@ -13,23 +14,37 @@ import { allow, policy } from '../../support/aws/s3-scene.js';
 import { keyspan } from '../../support/daemon/command.js';
 
 let lenient: RuleScene;
+let usual: RuleScene;
 let strict: RuleScene;
 beforeAll(async () => {
-  [lenient, strict] = [new RuleScene(), new RuleScene()];
-  await Promise.all([lenient.start(), strict.start({ enforce: true })]);
+  [lenient, usual, strict] = [new RuleScene(), new RuleScene(), new RuleScene()];
+  await Promise.all([
+    lenient.start({ enforce: false }),
+    usual.start(),
+    strict.start({ enforce: true }),
+  ]);
 });
-afterAll(() => Promise.all([lenient, strict].map((one) => one[Symbol.asyncDispose]())));
+afterAll(() => Promise.all([lenient, usual, strict].map((one) => one[Symbol.asyncDispose]())));
 
 async function appWith(root: Actor, ...statements: object[]): Promise<Actor> {
   await root.permit('app', ...statements);
   return await root.assume('app');
 }
 
-const createCluster = (actor: Actor): Promise<unknown> =>
+async function withoutToken({ root, app, home }: Parameters<Story>[0]): Promise<Actor> {
+  await root.permit('app', allow(['kms:*', 's3:*']));
+  const { stdout } = await keyspan(['env', '--json', '--as', app], { home: home.root });
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } =
+    JSON.parse(stdout);
+  return root.withKey({ accessKeyId, secretAccessKey });
+}
+
+const createCluster = (actor: Actor, more = {}): Promise<unknown> =>
   actor.json('cloudhsm', 'CreateCluster', {
     HsmType: 'hsm2m.medium',
     Mode: 'FIPS',
     SubnetIds: ['subnet-0123456a'],
+    ...more,
   });
 const toStandard = (arn: string): string => arn.replace('aws-us-gov', 'aws');
 const when = (key: string, value: string): object => ({
@@ -39,6 +54,7 @@ const when = (key: string, value: string): object => ({
 const READ_ONLY = 'arn:aws:iam::aws:policy/IAMReadOnlyAccess';
 const INVALID = /^MalformedPolicyDocumentException: .* one or more invalid principals\.$/;
 
+const GENERATED_ID = /[\da-f-]{36}|\d{12}/g;
 const LOCKOUT = /^MalformedPolicyDocumentException: The new key policy will not allow you/;
 
 const BREACHES: [AwsRuleId, RegExp, Story][] = [
@@ -84,6 +100,16 @@ const BREACHES: [AwsRuleId, RegExp, Story][] = [
     async ({ root, KeyId, app }) => {
       await root.grant(KeyId, app);
       await (await root.recreate('app')).encrypt(KeyId);
+    },
+  ],
+  [
+    'recreated-principal',
+    /^AccessDeniedException: .* kms:CreateAlias /,
+    async ({ root, KeyId, share, app }) => {
+      await share(app);
+      await root.recreate('app');
+      const again = await appWith(root, allow('kms:*', { Resource: 'arn:*:kms:*:*:alias/*' }));
+      await again.kms('CreateAlias', { AliasName: 'alias/app', TargetKeyId: KeyId });
     },
   ],
   [
@@ -195,13 +221,88 @@ const BREACHES: [AwsRuleId, RegExp, Story][] = [
     /^MalformedPolicyDocument: The policy failed legacy parsing$/,
     ({ root }) => root.permit('app', allow('kms:*', { Resource: 'arn:*:kms:${region}:*:key/*' })),
   ],
+  [
+    'ownership-permission',
+    /^AccessDenied: .* s3:PutBucketOwnershipControls /,
+    async ({ root }) => {
+      await root.s3('DELETE');
+      const app = await appWith(root, allow('s3:CreateBucket'));
+      await app.createBucket({ 'x-amz-object-ownership': 'BucketOwnerPreferred' });
+    },
+  ],
+  [
+    'session-token',
+    /^UnrecognizedClientException/,
+    async (account) => (await withoutToken(account)).encrypt(account.KeyId),
+  ],
+  [
+    'session-token',
+    /^InvalidAccessKeyId/,
+    async (account) => (await withoutToken(account)).s3('GET'),
+  ],
+  [
+    'cluster-mode',
+    /^CloudHsmInvalidRequestException: Mode is a required argument/,
+    ({ root }) => createCluster(root, { Mode: undefined }),
+  ],
+  [
+    'log-group-key',
+    /^AccessDeniedException: The specified KMS key does not exist or is not allowed/,
+    ({ root, KeyId }) =>
+      root.json('logs', 'CreateLogGroup', { logGroupName: 'app', kmsKeyId: KeyId }),
+  ],
+  [
+    'empty-context-value',
+    /^ValidationException: Invalid EncryptionContext$/,
+    ({ root, KeyId }) =>
+      root.kms('Encrypt', { KeyId, Plaintext: 'aGk=', EncryptionContext: { tenant: '' } }),
+  ],
 ];
 
-test.each(BREACHES)('%s is reported, or refused with %s (%#)', async (rule, error, story) => {
-  await story(await prepare(lenient));
-  expect((await lenient.report()).findings).toMatchObject([{ rule, outcome: 'refused', count: 1 }]);
-  expect(await settle(story(await prepare(strict)))).toMatch(error);
-  expect((await strict.report()).findings).toEqual([]);
+test.each(BREACHES)(
+  '%s is reported, and may be refused with %s (%#)',
+  async (rule, error, story) => {
+    const answers = [
+      [lenient, /^ok$/],
+      [usual, OPT_IN_RULES.includes(rule) ? /^ok$/ : error],
+      [strict, error],
+    ] as const;
+    const findings = [];
+    for (const [scene, answer] of answers) {
+      expect(await settle(story(await prepare(scene)))).toMatch(answer);
+      findings.push(...(await scene.report()).findings);
+    }
+    const finding = { rule, outcome: 'refused', count: 1 };
+    expect(findings).toMatchObject([finding, finding, finding]);
+    // a baseline must hold in every mode
+    const subjects = findings.map(({ subject }) => subject.replaceAll(GENERATED_ID, ''));
+    expect(new Set(subjects).size).toBe(1);
+  },
+);
+
+/** These need more than AWS requests to an account, so other files try them in each mode. */
+const TESTED_ELSEWHERE = {
+  'enforcement-homes.slow.test.ts': ['key-store-permission'],
+  'stored-data.slow.test.ts': ['multi-prime-key'],
+  'client-rules.slow.test.ts': ['token-attribute', 'zero-key-quorum', 'enforcement-login'],
+  'no mode changes them': ['seeded-policy', 'missing-wait'],
+};
+
+test('every rule that can be enforced is tried', () => {
+  const tried = [BREACHES.map(([rule]) => rule), ...Object.values(TESTED_ELSEWHERE)].flat();
+  const certain = Object.entries(AWS_RULES).filter(([, { outcome }]) => outcome === undefined);
+  expect(new Set(tried)).toEqual(new Set(certain.map(([rule]) => rule)));
+});
+
+test('a denial that the predecessor would have got too is no finding', async () => {
+  const { root, KeyId, share, app } = await prepare(usual);
+  await Promise.all([root.grant(KeyId, app), root.shareBucket(app)]);
+  const other = await root.createKey();
+  await share(app);
+  const again = await root.recreate('app');
+  expect(await settle(again.encrypt(other))).toMatch(/^AccessDenied/);
+  expect(await settle(again.s3('GET', 'policy'))).toMatch(/^AccessDenied/);
+  expect((await usual.report()).findings).toEqual([]);
 });
 
 const UNCERTAINTIES: [AwsRuleId, Story][] = [
@@ -328,16 +429,22 @@ const CORRECT: Record<string, Story> = {
     const app = await appWith(root, allow('kms:*'), allow('iam:CreateServiceLinkedRole', onlyKms));
     await app.createKey({ MultiRegion: true });
   },
-  'a request that fails for another reason': async ({ root, absent }) => {
-    expect(await settle(root.createRole('app', absent))).not.toBe('ok');
+  'a request that fails for another reason': async ({ root, KeyId, absent }) => {
+    expect(await settle(root.grant(`${KeyId}0`, absent))).not.toBe('ok');
   },
 };
 
 test.each(Object.entries(CORRECT))('%s has no finding', async (_, story) => {
-  for (const scene of [lenient, strict]) {
+  for (const scene of [lenient, usual, strict]) {
     await story(await prepare(scene));
     expect(await scene.report()).toMatchObject({ findings: [], notes: [] });
   }
+});
+
+test('an accepted violation is no finding if its request fails afterwards', async () => {
+  const { root, absent } = await prepare(usual);
+  expect(await settle(root.createRole('app', absent))).toMatch(/^EntityAlreadyExists/);
+  expect((await usual.report()).findings).toEqual([]);
 });
 
 test('a user does not escape a Deny by being renamed', async () => {
@@ -363,11 +470,12 @@ test('in GovCloud, a condition with arn:aws matches only without --enforce', asy
   const story: Story = async ({ root, KeyId, app }) =>
     (await appWith(root, allow('kms:*', when('aws:PrincipalArn', toStandard(app))))).encrypt(KeyId);
   await story(await prepare(lenient));
+  await story(await prepare(usual));
   expect(await settle(story(await prepare(strict)))).toMatch(/^AccessDeniedException/);
 });
 
-test("with --enforce, a recreated role cannot list its predecessor's grants", async () => {
-  const { root, KeyId, app } = await prepare(strict);
+test("a recreated role cannot list its predecessor's grants", async () => {
+  const { root, KeyId, app } = await prepare(usual);
   const retiring = { RetiringPrincipal: app };
   await root.grant(KeyId, app, retiring);
   await root.recreate('app');

@@ -74,94 +74,100 @@ function listWrites({ kms, s3 }: { kms: KMS; s3: S3 }, KeyId: string, context: C
   };
 }
 
-test('--enforce refuses new empty values and primes, and opens what is stored', async () => {
-  await using daemon = DaemonFixture.prepare();
-  const start = async (enforce: boolean): Promise<{ kms: KMS; s3: S3 }> => {
-    const { endpoints } = await daemon.up({ hsms: 1, port: 0, enforce });
-    const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
-    const config = { endpoint: endpoints.aws ?? '', region: 'us-east-1', credentials };
-    return { kms: new KMS(config), s3: new S3({ ...config, forcePathStyle: true }) };
-  };
-  const judge = async (request: () => Promise<unknown>): Promise<string[]> => {
-    await startCheck(daemon.home);
-    await request();
-    return (await readCheck(daemon.home)).findings.map(({ rule, count }) => `${count} ${rule}`);
-  };
-  let clients = await start(false);
-  let { kms, s3 } = clients;
-  const KeyId = (await kms.createKey()).KeyMetadata?.Arn ?? '';
-  const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext, EncryptionContext: EMPTY });
-  await s3.createBucket({ Bucket });
-  await s3.putObject({ ...encryptedObject('old', KeyId, EMPTY), Body: 'letter' });
-  const [twoPrimes, threePrimes] = [generateRsa(2), generateRsa(3)];
-  const rsaKey = await importRsa(kms, threePrimes);
+test.for([undefined, true])(
+  'new empty values and primes are refused, and stored ones open (enforce: %s)',
+  async (mode) => {
+    await using daemon = DaemonFixture.prepare();
+    const start = async (enforce: boolean | undefined): Promise<{ kms: KMS; s3: S3 }> => {
+      const { endpoints } = await daemon.up({ hsms: 1, port: 0, enforce });
+      const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+      const config = { endpoint: endpoints.aws ?? '', region: 'us-east-1', credentials };
+      return { kms: new KMS(config), s3: new S3({ ...config, forcePathStyle: true }) };
+    };
+    const judge = async (request: () => Promise<unknown>): Promise<string[]> => {
+      await startCheck(daemon.home);
+      await request();
+      return (await readCheck(daemon.home)).findings.map(({ rule, count }) => `${count} ${rule}`);
+    };
+    let clients = await start(false);
+    let { kms, s3 } = clients;
+    const KeyId = (await kms.createKey()).KeyMetadata?.Arn ?? '';
+    const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext, EncryptionContext: EMPTY });
+    await s3.createBucket({ Bucket });
+    await s3.putObject({ ...encryptedObject('old', KeyId, EMPTY), Body: 'letter' });
+    const [twoPrimes, threePrimes] = [generateRsa(2), generateRsa(3)];
+    const rsaKey = await importRsa(kms, threePrimes);
 
-  await step('a plain installation accepts each request, and reports it once', async () => {
-    for (const [name, write] of Object.entries(listWrites(clients, KeyId, EMPTY))) {
-      expect(await judge(write), name).toEqual(['1 empty-context-value']);
-    }
-    expect(await judge(() => importRsa(kms, threePrimes))).toEqual(['1 multi-prime-key']);
-  });
-
-  await daemon.down();
-  clients = await start(true);
-  ({ kms, s3 } = clients);
-
-  await step('--enforce refuses them', async () => {
-    for (const [name, write] of Object.entries(listWrites(clients, KeyId, EMPTY))) {
-      await expect(write(), name).rejects.toMatchObject({
-        name: expect.stringMatching(/^(?:KMS\.)?ValidationException$/) as string,
-        message: 'Invalid EncryptionContext',
-      });
-    }
-    const invalid = { name: 'InvalidCiphertextException' };
-    await expect(importRsa(kms, threePrimes)).rejects.toMatchObject(invalid);
-  });
-
-  await step('correct requests, and a grant with an empty value, are no findings', async () => {
-    const writes = Object.values(listWrites(clients, KeyId, FULL));
-    const findings = await judge(async () => {
-      for (const write of writes) await write();
-      await importRsa(kms, twoPrimes);
-      const GranteePrincipal = 'arn:aws:iam::123456789012:root';
-      const Constraints = { EncryptionContextSubset: EMPTY };
-      await kms.createGrant({ KeyId, GranteePrincipal, Operations: ['Decrypt'], Constraints });
+    await step('--no-enforce accepts each request, and reports it once', async () => {
+      for (const [name, write] of Object.entries(listWrites(clients, KeyId, EMPTY))) {
+        expect(await judge(write), name).toEqual(['1 empty-context-value']);
+      }
+      expect(await judge(() => importRsa(kms, threePrimes))).toEqual(['1 multi-prime-key']);
     });
-    expect(findings).toEqual([]);
-    const note = { rule: 'empty-context-value', outcome: 'uncertain' };
-    expect((await readCheck(daemon.home)).notes).toContainEqual(expect.objectContaining(note));
-  });
 
-  await step('an old ciphertext still opens, and is reported', async () => {
-    const move = (DestinationEncryptionContext: Context) => () =>
-      kms.reEncrypt({
-        CiphertextBlob,
-        SourceEncryptionContext: EMPTY,
-        DestinationKeyId: KeyId,
-        DestinationEncryptionContext,
+    await daemon.down();
+    clients = await start(mode);
+    ({ kms, s3 } = clients);
+
+    await step('they are refused, and still reported', async () => {
+      for (const [name, write] of Object.entries(listWrites(clients, KeyId, EMPTY))) {
+        const refused = () =>
+          expect(write(), name).rejects.toMatchObject({
+            name: expect.stringMatching(/^(?:KMS\.)?ValidationException$/) as string,
+            message: 'Invalid EncryptionContext',
+          });
+        expect(await judge(refused), name).toEqual(['1 empty-context-value']);
+      }
+      const invalid = { name: 'InvalidCiphertextException' };
+      const refused = () => expect(importRsa(kms, threePrimes)).rejects.toMatchObject(invalid);
+      expect(await judge(refused)).toEqual(['1 multi-prime-key']);
+    });
+
+    await step('correct requests, and a grant with an empty value, are no findings', async () => {
+      const writes = Object.values(listWrites(clients, KeyId, FULL));
+      const findings = await judge(async () => {
+        for (const write of writes) await write();
+        await importRsa(kms, twoPrimes);
+        const GranteePrincipal = 'arn:aws:iam::123456789012:root';
+        const Constraints = { EncryptionContextSubset: EMPTY };
+        await kms.createGrant({ KeyId, GranteePrincipal, Operations: ['Decrypt'], Constraints });
       });
-    const decrypt = () => kms.decrypt({ CiphertextBlob, EncryptionContext: EMPTY });
-    for (const request of [decrypt, move(EMPTY), move(FULL)]) {
-      expect(await judge(request)).toEqual(['1 empty-context-value']);
-    }
-    const invalid = { name: 'ValidationException' };
-    await expect(move({ ...EMPTY, app: '' })()).rejects.toMatchObject(invalid);
-  });
+      expect(findings).toEqual([]);
+      const note = { rule: 'empty-context-value', outcome: 'uncertain' };
+      expect((await readCheck(daemon.home)).notes).toContainEqual(expect.objectContaining(note));
+    });
 
-  await step('an old object is still read and re-encrypted', async () => {
-    const KMSKeyArn = (await kms.createKey()).KeyMetadata?.Arn;
-    for (const BucketKeyEnabled of [false, true, false]) {
-      const ObjectEncryption = { SSEKMS: { KMSKeyArn, BucketKeyEnabled } };
-      await s3.updateObjectEncryption({ Bucket, Key: 'old', ObjectEncryption });
-      const { Body } = await s3.getObject({ Bucket, Key: 'old' });
-      expect(await Body?.transformToString()).toBe('letter');
-    }
-  });
+    await step('an old ciphertext still opens, and is reported', async () => {
+      const move = (DestinationEncryptionContext: Context) => () =>
+        kms.reEncrypt({
+          CiphertextBlob,
+          SourceEncryptionContext: EMPTY,
+          DestinationKeyId: KeyId,
+          DestinationEncryptionContext,
+        });
+      const decrypt = () => kms.decrypt({ CiphertextBlob, EncryptionContext: EMPTY });
+      for (const request of [decrypt, move(EMPTY), move(FULL)]) {
+        expect(await judge(request)).toEqual(['1 empty-context-value']);
+      }
+      const invalid = { name: 'ValidationException' };
+      await expect(move({ ...EMPTY, app: '' })()).rejects.toMatchObject(invalid);
+    });
 
-  await step('a key gets its own material back', async () => {
-    await kms.deleteImportedKeyMaterial({ KeyId: rsaKey });
-    expect(await judge(() => importRsa(kms, threePrimes, rsaKey))).toEqual(['1 multi-prime-key']);
-    const SigningAlgorithm = 'RSASSA_PSS_SHA_256';
-    await kms.sign({ KeyId: rsaKey, Message: Plaintext, SigningAlgorithm });
-  });
-});
+    await step('an old object is still read and re-encrypted', async () => {
+      const KMSKeyArn = (await kms.createKey()).KeyMetadata?.Arn;
+      for (const BucketKeyEnabled of [false, true, false]) {
+        const ObjectEncryption = { SSEKMS: { KMSKeyArn, BucketKeyEnabled } };
+        await s3.updateObjectEncryption({ Bucket, Key: 'old', ObjectEncryption });
+        const { Body } = await s3.getObject({ Bucket, Key: 'old' });
+        expect(await Body?.transformToString()).toBe('letter');
+      }
+    });
+
+    await step('a key gets its own material back', async () => {
+      await kms.deleteImportedKeyMaterial({ KeyId: rsaKey });
+      expect(await judge(() => importRsa(kms, threePrimes, rsaKey))).toEqual(['1 multi-prime-key']);
+      const SigningAlgorithm = 'RSASSA_PSS_SHA_256';
+      await kms.sign({ KeyId: rsaKey, Message: Plaintext, SigningAlgorithm });
+    });
+  },
+);

@@ -4,7 +4,6 @@ import { LOCAL_ORIGIN, type AwsCaller } from '../../../src/aws/endpoint/service.
 import { logsService } from '../../../src/aws/logs/cloudwatch-logs.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
-import { AWS_RULE_KINDS } from '../../../src/protocol/rules/aws-rule.js';
 import { ACCOUNT, KmsFixture, OTHER_ROOT, REGION, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -22,7 +21,7 @@ function openLogs({ kms, store }: KmsFixture, { enforce }: { readonly enforce: b
     store,
     identities: {
       of: () => ({ policies: [], tags: new Map() }),
-      enforced: enforce ? AWS_RULE_KINDS : [],
+      enforcement: { enforce },
     },
     describeKey: (arn) => kms.inventory.describeByArn(arn),
     listHsms: () => Promise.resolve([]),

@@ -108,7 +108,11 @@ describe('a cluster in the subnets of EC2', () => {
       name: 'CloudHsmInvalidRequestException',
       message: `The subnet ID '${own[0]}' does not exist`,
     };
-    const command = new CreateClusterCommand({ HsmType: 'hsm2m.medium', SubnetIds: own });
+    const command = new CreateClusterCommand({
+      HsmType: 'hsm2m.medium',
+      Mode: 'FIPS',
+      SubnetIds: own,
+    });
     await expect(account.in('eu-west-1').send(command)).rejects.toMatchObject(refusal);
     await ec2.code('DeleteSubnet', { SubnetId: own[0] });
     await expect(account.client.send(command)).rejects.toMatchObject(refusal);

@@ -89,7 +89,10 @@ async function expectEnforced(clusterId = scene.cluster): Promise<void> {
     () => connect(byRoot, clusterId).catch(() => undefined),
     'an ENI',
   );
-  expect((await client.call('MtlsGetEnforcement')).result).toEqual({ level: 'cluster' });
+  const { session } = (await client.call('UserLogin', ADMIN)).result;
+  expect((await client.call('MtlsGetEnforcement', { session })).result).toEqual({
+    level: 'cluster',
+  });
   await expect(connect(undefined, clusterId)).rejects.toMatchObject({ code: 'KeyspanConnection' });
 }
 

@@ -1,3 +1,4 @@
+import type { AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
 import type { WholeReport } from '../../../src/verdicts/check/report.js';
 import { DaemonFixture, type FixtureOptions } from '../daemon/daemon-fixture.js';
 import { awsRequest, wire } from './aws-request.js';
@@ -8,7 +9,17 @@ import { readCheck, startCheck } from '../daemon/records.js';
 
 /** In GovCloud, requests can also break the rules about partitions. */
 const REGION = 'us-gov-west-1';
-const TARGETS = { kms: 'TrentService', cloudhsm: 'BaldrApiService' };
+const TARGETS = { kms: 'TrentService', cloudhsm: 'BaldrApiService', logs: 'Logs_20140328' };
+
+/** The rules that only `--enforce` enforces. The tests do not take this from the product. */
+export const OPT_IN_RULES: readonly AwsRuleId[] = [
+  'key-policy-principal',
+  'grant-principal',
+  'trust-policy-principal',
+  'bucket-policy-principal',
+  'cluster-permission',
+  'parameter-partition',
+];
 
 /** An installation in which each test has an account of its own. */
 export class RuleScene implements AsyncDisposable {
@@ -63,6 +74,11 @@ export class Actor {
     return new Actor(this.#scene, this.account, { ...this.#who, region });
   }
 
+  /** The same account's caller with another access key. */
+  withKey(key: SigningOptions): Actor {
+    return new Actor(this.#scene, this.account, { region: REGION, ...key });
+  }
+
   arn(resource: string, partition = 'aws-us-gov'): string {
     return `arn:${partition}:iam::${this.account}:${resource}`;
   }
@@ -84,10 +100,10 @@ export class Actor {
   }
 
   /** Sends a request about the account's bucket. */
-  async s3(method: string, setting = '', body = ''): Promise<string> {
+  async s3(method: string, setting = '', body = '', more = {}): Promise<string> {
     const { url } = this.#scene;
     const path = `/b${this.account}`;
-    const request = { method, path, headers: { host: new URL(url).host }, body };
+    const request = { method, path, headers: { host: new URL(url).host, ...more }, body };
     const signed = { ...request, query: setting ? { [setting]: '' } : {} };
     const headers = await signedHeaders(signed, { ...this.#who, service: 's3' });
     const { status, text } = await wire(`${url}${path}?${setting}`, { method, headers, body });
@@ -96,9 +112,10 @@ export class Actor {
     throw new QueryError(answer.one('Code'), answer.one('Message'));
   }
 
-  createBucket(): Promise<string> {
+  createBucket(headers = {}): Promise<string> {
     const place = `<LocationConstraint>${REGION}</LocationConstraint>`;
-    return this.s3('PUT', '', `<CreateBucketConfiguration>${place}</CreateBucketConfiguration>`);
+    const body = `<CreateBucketConfiguration>${place}</CreateBucketConfiguration>`;
+    return this.s3('PUT', '', body, headers);
   }
 
   shareBucket(AWS: string, partition = 'aws-us-gov'): Promise<string> {
@@ -137,8 +154,7 @@ export class Actor {
   async createUser(UserName: string): Promise<Actor> {
     await this.iam('CreateUser', { UserName });
     const key = await this.iam('CreateAccessKey', { UserName });
-    return new Actor(this.#scene, this.account, {
-      region: REGION,
+    return this.withKey({
       accessKeyId: key.one('AccessKeyId'),
       secretAccessKey: key.one('SecretAccessKey'),
     });
@@ -158,8 +174,7 @@ export class Actor {
   async assume(role: string): Promise<Actor> {
     const params = { RoleArn: this.arn(`role/${role}`), RoleSessionName: 'job' };
     const answer = await query(this.#scene.url, 'sts', 'AssumeRole', params, this.#who);
-    return new Actor(this.#scene, this.account, {
-      region: REGION,
+    return this.withKey({
       accessKeyId: answer.one('AccessKeyId'),
       secretAccessKey: answer.one('SecretAccessKey'),
       sessionToken: answer.one('SessionToken'),
@@ -177,6 +192,7 @@ export async function prepare(scene: RuleScene) {
   ]);
   const share = (...principals: string[]): Promise<unknown> =>
     root.kms('PutKeyPolicy', { KeyId, Policy: root.keyPolicy(...principals) });
-  return { root, KeyId, share, id, app: root.arn('role/app'), absent: root.arn('role/absent') };
+  const [app, absent] = [root.arn('role/app'), root.arn('role/absent')];
+  return { root, KeyId, share, id, app, absent, home: scene.daemon.home };
 }
 export type Story = (account: Awaited<ReturnType<typeof prepare>>) => Promise<unknown>;

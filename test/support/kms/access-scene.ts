@@ -3,7 +3,6 @@ import type { IamIdentity } from '../../../src/auth/policies/identities.js';
 import type { ObservedAuthorization } from '../../../src/auth/policies/permission-observer.js';
 import { parsePolicy } from '../../../src/auth/policies/policy-document.js';
 import type { Principal } from '../../../src/auth/principal.js';
-import { listEnforcedKinds } from '../../../src/auth/rules/enforcement.js';
 import type { KmsCaller } from '../../../src/aws/kms/requests/request.js';
 import { refusedWith } from '../refusal.js';
 import { ALICE, allow, KmsFixture, makePolicy, newCall, ROOT } from './kms-fixture.js';
@@ -20,7 +19,7 @@ export async function openAccessScene({ enforce = false, grantDelayMs = 0 } = {}
   const observed: ObservedAuthorization[] = [];
   const identities = {
     of: ({ arn }: Principal) => ({ arn, policies: [], tags: new Map(), ...known.get(arn) }),
-    enforced: listEnforcedKinds({ enforce }),
+    enforcement: { enforce },
     observer: { note: (check: ObservedAuthorization) => void observed.push(check) },
   };
   const at = await KmsFixture.open(undefined, undefined, { identities, grantDelayMs });

@@ -55,7 +55,11 @@ async function createKeyIn(
 async function createCluster(on: Machine): Promise<{ ClusterId: string; TrustAnchor: string }> {
   const { region } = on.started;
   const client = new cloudhsm.CloudHSMV2Client({ endpoint: on.url, region, credentials: ROOT_KEY });
-  const wanted = { HsmType: 'hsm2m.medium', SubnetIds: ['subnet-fd54af9b', 'subnet-49a1bc00'] };
+  const wanted = {
+    HsmType: 'hsm2m.medium',
+    Mode: 'FIPS',
+    SubnetIds: ['subnet-fd54af9b', 'subnet-49a1bc00'],
+  };
   const made = await client.send(new cloudhsm.CreateClusterCommand(wanted));
   const { ClusterId = '', SubnetMapping = {} } = made.Cluster ?? {};
   const addHsm = async (count: number): Promise<cloudhsm.Cluster> => {

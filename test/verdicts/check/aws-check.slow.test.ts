@@ -52,8 +52,10 @@ test.each(['true', 'false'])(
 );
 
 test('a check says that it has not judged the requests that failed', async () => {
-  const { stderr } = await run('check', ['--enforce'], `${WRONG}; ${CORRECT}`);
+  const failing = `keyspan call DescribeKey '{"KeyId": "alias/absent"}'`;
+  const { stderr } = await run('check', ['--enforce'], `${failing}; ${WRONG}; ${CORRECT}`);
   expect(stderr).toContain('Not checked: 1 AWS request that Keyspan refused too;');
+  expect(stderr).toContain('Refused [key-policy-principal]');
 });
 
 test('a run that fails with --enforce names the missing role', async () => {

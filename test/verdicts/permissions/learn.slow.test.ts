@@ -131,7 +131,7 @@ import boto3, os
 url = os.environ['AWS_ENDPOINT_URL']
 client = lambda name, **keys: boto3.client(name, endpoint_url=url, **keys)
 hsm = client('cloudhsmv2')
-cluster = hsm.create_cluster(HsmType='hsm2m.medium', SubnetIds=['subnet-0aaaaaaa'])['Cluster']
+cluster = hsm.create_cluster(HsmType='hsm2m.medium', Mode='FIPS', SubnetIds=['subnet-0aaaaaaa'])['Cluster']
 hsm.list_tags(ResourceId=cluster['ClusterId'])
 role = 'arn:aws:iam::123456789012:role/lister'
 key = client('sts').assume_role(RoleArn=role, RoleSessionName='job')['Credentials']

@@ -106,7 +106,11 @@ export function authorizeKey<A extends KmsAction>(
   const decision = evaluate(asked.request, asked.policies);
   if (decision.allowed) return notePredecessor(request, access, tokens);
   if (isGranted(access, decision, tokens, BY_ID)) return;
-  if (isGranted(access, decision, tokens)) return noteRecreated(kms.identities, request, 'grant');
+  if (isGranted(access, decision, tokens, BY_NAME)) {
+    noteRecreated(kms.identities, request, 'grant');
+    if (!matchesById(kms.identities)) return;
+  }
+  notePredecessor(request, access, tokens);
   requireKnownTokens(kms, request);
   const later = next && {
     ...access,
@@ -123,9 +127,10 @@ export function authorizeKey<A extends KmsAction>(
 }
 
 const BY_ID = { isById: true };
+const BY_NAME = { isById: false };
 const NOT_NAMED = denyImplicitly('resource-based policy');
 
-/** Notes if the key policy has allowed an access only by the name of a deleted principal. */
+/** Notes if the key policy allows an access only by the name of a deleted principal. */
 function notePredecessor(
   request: Pick<KmsRequest, 'caller' | 'call'>,
   access: Access,
@@ -134,7 +139,7 @@ function notePredecessor(
   const { kms, key } = access;
   if (!key?.principalIds) return;
   const check = { request: toAccessRequest(access, key.arn), policies: policiesOn(access) };
-  if (!reliesOnPredecessor(kms.identities, key.principalIds, check)) return;
+  if (!reliesOnPredecessor(kms.identities, key, check)) return;
   if (isGranted({ ...access, key }, NOT_NAMED, tokens, BY_ID)) return;
   noteRecreated(kms.identities, request, 'key policy');
 }
@@ -198,8 +203,8 @@ export function authorizeAlias(
     if (access.key) request.key = resource;
     kms.identities.observer?.note(toObserved(request, { access, resource }));
     const decision = evaluate(toAccessRequest(access, resource), policiesOn(access));
-    if (!decision.allowed) throw denied(denialMessage(access, resource, decision), questions);
     notePredecessor(request, access);
+    if (!decision.allowed) throw denied(denialMessage(access, resource, decision), questions);
   }
 }
 

@@ -153,7 +153,8 @@ export function requireRetirable(
   if (verdict === 'allowed' && isInvolvedAccount(principal, grant)) return;
   if (mayRetire(kms, principal, grant, verdict)) {
     if (!isRecreated(kms.identities, grant.principalIds, principal)) return;
-    if (!matchesById(kms.identities)) return noteRecreated(kms.identities, request, 'grant');
+    noteRecreated(kms.identities, request, 'grant');
+    if (!matchesById(kms.identities)) return;
   }
   const who = `User: ${principal.arn} is not authorized to perform: kms:RetireGrant`;
   const why =

@@ -16,7 +16,7 @@ import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-princ
 import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
 import { requireDependent } from '../../../auth/rules/dependent-permissions.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
-import { noteOrphans, showPolicy } from '../../../auth/rules/recreated-principals.js';
+import { noteOrphans, noteShownIds, showPolicy } from '../../../auth/rules/recreated-principals.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { authorizeKey, findAuthorized, toObserved } from '../access/authorize.js';
 import { changeKey } from '../keys/key-change.js';
@@ -90,10 +90,11 @@ export function checkPolicy(
     const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
     throw new KeyspanError('LimitExceededException', message);
   }
+  const { key } = options;
+  noteShownIds(kms.identities, request, key?.principalIds, text);
   const parse = options.isSeeded ? parseSeededPolicy : parsePolicy;
   // the default policy is known to be valid, and all keys of an account share it
   const document = options.isDefault ? cachedPolicy(text, 'key') : parse(text, 'key');
-  const { key } = options;
   const names = listPrincipals(document);
   if (!options.isSeeded) {
     const named = { names, formerIds: key?.principalIds, refuse: invalidPrincipals };

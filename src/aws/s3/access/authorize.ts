@@ -17,6 +17,7 @@ import {
   noteRecreated,
   reliesOnPredecessor,
   selectPolicy,
+  type BoundPolicy,
 } from '../../../auth/rules/recreated-principals.js';
 import { S3Error } from '../errors.js';
 import { bucketArn, objectArn, type Bucket } from '../records/buckets.js';
@@ -82,7 +83,7 @@ export function buildCheck(
   };
   const resource = key === undefined ? bucketArn(name) : objectArn(name, key);
   const policy = bucket && {
-    document: findPolicy(identities, bucket, principal, action),
+    document: selectPolicy(identities, findPolicy(bucket, principal, action), principal),
     account: bucket.account,
     isOptional: true,
   };
@@ -91,20 +92,14 @@ export function buildCheck(
   return { request, policies: { ...ownPolicies(identity), resource: policy }, resourcePattern };
 }
 
-function findPolicy(
-  identities: Identities,
-  bucket: Bucket,
-  principal: Principal,
-  action: string,
-): PolicyDocument {
-  if (bucket.policy === undefined) return NO_POLICY;
+function findPolicy(bucket: Bucket, principal: Principal, action: string): BoundPolicy {
+  if (bucket.policy === undefined) return { document: NO_POLICY };
   const document = cachedPolicy(bucket.policy, 'bucket');
   const isIgnored =
     bucket.account === principal.account
       ? principal.type === 'Account' && POLICY_ACTION.test(action)
       : bucket.publicAccessBlock?.RestrictPublicBuckets && isPublic(document);
-  if (isIgnored) return NO_POLICY;
-  return selectPolicy(identities, { document, principalIds: bucket.principalIds }, principal);
+  return isIgnored ? { document: NO_POLICY } : { document, principalIds: bucket.principalIds };
 }
 
 const checkFor = (s3: AccessParts, request: S3Request, permission: Permission): Authorization =>
@@ -138,14 +133,22 @@ export function authorize(s3: AccessParts, request: S3Request, permission: Permi
   if (!check.policies.resource && !request.caller.signature) throw new S3Error('AccessDenied');
   s3.identities.observer?.note({ ...check, link: request.id });
   const decision = evaluate(check.request, check.policies);
-  if (decision.allowed) {
-    const ids = typeof permission.bucket === 'string' ? undefined : permission.bucket.principalIds;
-    if (reliesOnPredecessor(s3.identities, ids, check)) {
-      noteRecreated(s3.identities, request, 'bucket policy');
-    }
-    return;
-  }
-  throw refuse(request, check, decision);
+  notePredecessor(s3, request, permission, check);
+  if (!decision.allowed) throw refuse(request, check, decision);
+}
+
+/** Notes if the bucket policy allows a request only by the name of a deleted principal. */
+function notePredecessor(
+  { identities }: AccessParts,
+  request: S3Request,
+  { bucket }: Permission,
+  check: Authorization,
+): void {
+  if (typeof bucket === 'string' || !bucket.principalIds) return;
+  const { principal, action } = check.request;
+  const bound = findPolicy(bucket, principal, action);
+  if (reliesOnPredecessor(identities, bound, check))
+    noteRecreated(identities, request, 'bucket policy');
 }
 
 /** Unlike `authorize`, it refuses only if the rule is enforced. */

@@ -105,6 +105,7 @@ export function findAccessKey(
   AWSAccessKeyId: string,
   token: string | undefined,
 ): { key: AccessKey; isVerifiable: boolean } {
+  let cause: unknown;
   try {
     const known = keys.find(AWSAccessKeyId, token);
     const key = known ?? keys.unknownKey?.(AWSAccessKeyId);
@@ -114,8 +115,10 @@ export function findAccessKey(
     if (!isKeyspanError(error, 'UnrecognizedClientException')) throw error;
     if (error.detail?.kind === 'known-secret')
       throw new S3Error('InvalidAccessKeyId', error.message);
+    cause = error;
   }
-  throw token ? s3Error('InvalidToken') : s3Error('InvalidAccessKeyId', { AWSAccessKeyId });
+  if (token) throw new S3Error('InvalidToken', undefined, { cause });
+  throw new S3Error('InvalidAccessKeyId', undefined, { details: { AWSAccessKeyId }, cause });
 }
 
 function withS3Errors<T>(head: RequestHead, readSignature: () => T): T {

@@ -1,4 +1,5 @@
 // The rules of the check that are about the requests of HSM users.
+import { isEnforced, type Enforcer } from '../../../auth/rules/enforcement.js';
 import { toClusterView } from '../../clusters.js';
 import { describeHsm } from '../../records/api-description.js';
 import { KeyspanError } from '../../../core/errors.js';
@@ -8,8 +9,7 @@ import { CLI_EXTENSIONS } from '../../../protocol/rules/cli-extensions.js';
 import { isKeyCreation, type HsmSessionAction } from '../../../protocol/hsm/session.js';
 import type { HsmSessionHandlers, UserContext } from './user-context.js';
 
-export interface RuleSettings {
-  readonly enforce?: boolean | undefined;
+export interface RuleSettings extends Enforcer {
   readonly timeScale: number;
   /** see `SimulatedTime` */
   readonly steady: () => number;
@@ -45,9 +45,15 @@ function findRefusal(action: HsmSessionAction, params: Fields): AwsBreach | unde
     typeof (key as { attributes?: Record<string, unknown> })?.attributes?.['token'] === 'string';
   if (Object.values(params).some(hasToken))
     return { rule: 'token-attribute', subject: 'the attribute token for a new key' };
-  if (params.quorum?.manage === 0 || params.quorum?.use === 0)
+  // the HSM refuses a single 0 itself, with AWS's message
+  if (params.quorum?.manage === 0 && params.quorum.use === 0)
     return { rule: 'zero-key-quorum', subject: 'a quorum value of 0 for a new key' };
   return undefined;
+}
+
+function refuse({ rule }: AwsBreach): KeyspanError {
+  const { reason, advice } = AWS_RULES[rule];
+  return new KeyspanError('KeyspanRefused', `${reason} [${rule}]. ${advice}`);
 }
 
 /** The action with which `cloudhsm-cli` reports what only its command line shows. */
@@ -69,8 +75,9 @@ export function cliActions({
 export function applyClientRules(
   handlers: HsmSessionHandlers,
   { sessions, findCluster, events }: UserContext,
-  { enforce, timeScale, steady }: RuleSettings,
+  settings: RuleSettings,
 ): HsmSessionHandlers {
+  const { timeScale, steady } = settings;
   const findCollision = (action: HsmSessionAction, params: Fields): AwsBreach | undefined => {
     const { session = '', destination = session, username = '' } = params;
     if (!CHANGES[action] || isTestName(username)) return undefined;
@@ -91,15 +98,15 @@ export function applyClientRules(
     async (params, ...rest) => {
       const [{ requestId }] = rest;
       const refusal = findRefusal(action, params);
-      if (refusal && enforce)
-        throw new KeyspanError(
-          'KeyspanRefused',
-          `${AWS_RULES[refusal.rule].reason} [${refusal.rule}]`,
-        );
       const breach = refusal ?? findCollision(action, params);
       const caller = breach && sessions.getUser(params.session ?? '');
+      const event = breach && { breach, action, caller: caller ?? 'anyone', requestId };
+      if (event && isEnforced(settings, event.breach.rule)) {
+        events.breachEvent(event);
+        throw refuse(event.breach);
+      }
       const result = await handler(params, ...rest);
-      if (breach) events.breachEvent({ breach, action, caller: caller ?? 'anyone', requestId });
+      if (event) events.breachEvent(event);
       return result;
     };
   const judged = (Object.keys(handlers) as HsmSessionAction[])

@@ -133,7 +133,7 @@ describe('a key policy', () => {
     const Policy = makePolicy(allow(ROOT.principal.arn), allow(bob));
     await using at = await KmsFixture.open(undefined, undefined, { identities });
     await at.createKey({ Policy });
-    const settings = { identities: { ...identities, enforced: ['principal'] as const } };
+    const settings = { identities: { ...identities, enforcement: { checkPrincipals: true } } };
     await using strict = await KmsFixture.open(undefined, undefined, settings);
     const { KeyId } = await strict.createKey();
     const roots = [ROOT.principal.arn, OTHER_ROOT.principal.arn, ACCOUNT];

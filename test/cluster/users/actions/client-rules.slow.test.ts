@@ -42,6 +42,20 @@ test("what AWS's client refuses is a finding, and an error if it is enforced", a
   expect(gaps).toEqual([{ kind: 'unscaled-wait', subject: 'cloudhsm:CreateHsm', count: 1 }]);
   const strict = await check('--hsms 2 --cloudhsm --enforce', LENIENT.join(' || '));
   expect(strict.output.match(/"error_code": 1/g)).toHaveLength(3);
+  expect(strict.rules).toEqual(rules);
+});
+
+test.each([
+  ['', 3],
+  ['--no-enforce', 0],
+])('run %s refuses %i of them, and its report lists them all', async (option, refused) => {
+  const script = [...LENIENT, 'keyspan report'].join('; ');
+  const command = `keyspan run --hsms 2 --cloudhsm ${option} -- bash -c "$SCRIPT" 2>&1; echo exit $?`;
+  const env = { ...withoutNpm(), KEYSPAN_HOME: '', SCRIPT: script };
+  const output = await outputIn(temporaryDirectory(), ['bash', '-c', command], env);
+  expect(output.match(/"error_code": 1/g) ?? []).toHaveLength(refused);
+  expect(output.match(/^Refused \[/gm)).toHaveLength(3);
+  expect(output).toMatch(/exit 1$/m);
 });
 
 test.each(['--time-scale 0.5', '--require-waits'])(
