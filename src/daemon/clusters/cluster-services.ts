@@ -21,7 +21,7 @@ import type { DaemonConfig } from '../config.js';
 import { ensureAuthorities } from '../home/authorities.js';
 import { leaveOriginalBlock, loadAddressBlock, readAddressBlock } from '../home/installation.js';
 import { LazyNetworks } from './networks.js';
-import { requireRelated } from './region-clusters.js';
+import { listRegionalClusters, requireRelated } from './region-clusters.js';
 import { requireMode } from '../../settings/cluster-mode.js';
 import { getEniIp } from '../../cluster/records/cluster.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
@@ -85,7 +85,7 @@ export async function openClusterServices(
       syncMs: config.keySyncSeconds * 1_000,
       faults: !store.isShared,
       block,
-      regional: new Set(Object.values(config.regions)),
+      regional: await listRegionalClusters(store, config.regions),
       host: options.host,
       waits: options.waits,
       changed: options.changed,

@@ -22,6 +22,7 @@ import { keepHsmSockets } from '../clusters/kept-files.js';
 import { createKmsService } from '../aws/services.js';
 import type { DaemonConfig } from '../config.js';
 import { prepareConsole } from '../../console/startup.js';
+import { listRegionalClusters } from '../clusters/region-clusters.js';
 import type { DaemonContext } from '../context.js';
 import { prepareEnis } from '../enis/enis.js';
 import { publishCertificates } from '../home/authorities.js';
@@ -160,7 +161,7 @@ async function followClusters(
     ...machine,
     secrets,
     log,
-    regional: new Set(Object.values(config.regions)),
+    regional: await listRegionalClusters(store, config.regions),
     reachLeader: forwardChanges(machine.record.id, machine.server, machine.leader),
     changed: (cluster, hsm, state) => changes.emit('hsm', cluster, hsm, state),
     claimed: (cluster) => changes.emit('claimed', cluster),

@@ -191,6 +191,18 @@ test('the cluster keeps its last HSM', async () => {
   });
 });
 
+test('without the setting, the cluster still serves and protects its keys', async () => {
+  const CiphertextBlob = await inRegion(IRELAND, async (kms) => {
+    const { KeyMetadata } = await kms.createKey({});
+    return (await kms.encrypt({ KeyId: KeyMetadata?.KeyId, Plaintext })).CiphertextBlob;
+  });
+  await restart({});
+  const [hsm] = await account.active(cluster, 1);
+  const opened = await inRegion(IRELAND, (kms) => kms.decrypt({ CiphertextBlob }));
+  expect(Buffer.from(opened.Plaintext ?? [])).toEqual(Plaintext);
+  await expect(account.deleteHsm(cluster, { HsmId: hsm?.HsmId })).rejects.toThrow('backs KMS keys');
+});
+
 test('the daemon does not start with an unrelated or nonexistent cluster', async () => {
   const { ClusterId: other = '' } = await account.create();
   const { id: own } = (await account.daemon.status()).cluster;
