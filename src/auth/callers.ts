@@ -3,12 +3,12 @@ import { PermissiveKeys, CallerKeys, type PermissiveSettings } from './callers/c
 import { Directory } from './directory/directory.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
-import { isEnforced, type EnforcementSettings } from './rules/enforcement.js';
+import { isEnforced } from './rules/enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { readVpcEndpoint, type VpcEndpoint, type VpcSettings } from './request-origin.js';
 
-export interface CallersOptions extends EnforcementSettings, PermissiveSettings, VpcSettings {
+export interface CallersOptions extends PermissiveSettings, VpcSettings {
   readonly store: Store;
   readonly sealer: Sealer;
   readonly deriveSecret: (purpose: string) => Uint8Array;

@@ -1,11 +1,13 @@
 import { isAccount, rootArn } from '../../core/arn.js';
-import { isRoleToken } from '../../core/ids.js';
+import { isRoleToken, isSessionKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
+import { isEnforced, type EnforcementSettings } from '../rules/enforcement.js';
 import { KNOWN_ACCESS_KEY, type StoredAccessKeys } from './access-keys.js';
 import type { AccessKey, AccessKeys, Signer } from './credentials.js';
 import { parsePrincipal } from '../principal.js';
-import { isRoleKeyId, type RoleKeys } from './role-keys.js';
+import { isRoleKeyId, SessionTokenError, type RoleKeys } from './role-keys.js';
 import type { Sessions } from './sessions.js';
 
 /** Looks up any caller's credentials: stored access keys, those of `--as`, and sessions. */
@@ -37,7 +39,12 @@ const isBuiltIn = ({ id, secret }: AccessKey): boolean =>
 /** The access key id of unsigned requests in audit records. */
 export const UNSIGNED = 'unsigned';
 
-export interface PermissiveSettings {
+const WITHOUT_SESSION: AwsBreach = {
+  rule: 'session-token',
+  subject: 'a request with an access key from STS has no valid session token',
+};
+
+export interface PermissiveSettings extends EnforcementSettings {
   /** the account whose root initially has an access key */
   readonly account: string;
   /** the region assumed for unsigned requests when `auth` is `any` */
@@ -57,6 +64,7 @@ export class PermissiveKeys extends CallerKeys {
   readonly #unknownKeys = new BoundedMap<AccessKey>(LIMITS.unknown_access_keys_max);
   readonly #region: string;
   readonly #isSingleAccount: boolean;
+  readonly #requiresToken: boolean;
   readonly isSingleRegion: boolean;
 
   constructor(
@@ -69,6 +77,7 @@ export class PermissiveKeys extends CallerKeys {
     this.#account = own.account;
     this.#region = own.region;
     this.#isSingleAccount = own.singleAccount === true;
+    this.#requiresToken = isEnforced({ enforcement: own }, WITHOUT_SESSION.rule);
     this.isSingleRegion = own.singleRegion === true;
   }
 
@@ -82,7 +91,15 @@ export class PermissiveKeys extends CallerKeys {
     return { key: this.unknownKey(UNSIGNED), region: this.#region, token: undefined };
   }
 
+  /** @throws UnrecognizedClientException for a key of STS, whose program expects a role's limits */
   unknownKey(id: string): AccessKey {
+    const key = this.#findSubstitute(id);
+    if (!isSessionKeyId(id)) return key;
+    if (this.#requiresToken) throw new SessionTokenError(WITHOUT_SESSION, key.principal);
+    return { ...key, breach: WITHOUT_SESSION };
+  }
+
+  #findSubstitute(id: string): AccessKey {
     const builtIn = id === KNOWN_ACCESS_KEY.accessKeyId && super.find(id);
     if (builtIn) return builtIn;
     const role = this.roleKeys?.fallback;

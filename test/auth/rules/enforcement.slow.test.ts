@@ -39,6 +39,13 @@ async function withoutToken({ root, app, home }: Parameters<Story>[0]): Promise<
   return root.withKey({ accessKeyId, secretAccessKey });
 }
 
+async function dropStsToken(
+  root: Actor,
+): Promise<{ accessKeyId: string; secretAccessKey: string }> {
+  const { accessKeyId, secretAccessKey } = await root.requestSession('app');
+  return { accessKeyId, secretAccessKey };
+}
+
 const createCluster = (actor: Actor, more = {}): Promise<unknown> =>
   actor.json('cloudhsm', 'CreateCluster', {
     HsmType: 'hsm2m.medium',
@@ -239,6 +246,11 @@ const BREACHES: [AwsRuleId, RegExp, Story][] = [
     'session-token',
     /^InvalidAccessKeyId/,
     async (account) => (await withoutToken(account)).s3('GET'),
+  ],
+  [
+    'session-token',
+    /^UnrecognizedClientException/,
+    async ({ root }) => root.withKey(await dropStsToken(root)).kms('ListKeys', {}),
   ],
   [
     'cluster-mode',

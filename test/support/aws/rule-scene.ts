@@ -172,13 +172,17 @@ export class Actor {
   }
 
   async assume(role: string): Promise<Actor> {
+    return this.withKey(await this.requestSession(role));
+  }
+
+  async requestSession(role: string) {
     const params = { RoleArn: this.arn(`role/${role}`), RoleSessionName: 'job' };
     const answer = await query(this.#scene.url, 'sts', 'AssumeRole', params, this.#who);
-    return this.withKey({
+    return {
       accessKeyId: answer.one('AccessKeyId'),
       secretAccessKey: answer.one('SecretAccessKey'),
       sessionToken: answer.one('SessionToken'),
-    });
+    };
   }
 }
 
