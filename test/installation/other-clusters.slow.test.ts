@@ -159,10 +159,10 @@ test('commands take a second cluster through its life', WITH_AWS, async () => {
     async () => {
       const env = await json('env');
       expect(await text('cloudhsm-cli key list', env)).toContain('matched_keys');
+      expect(await text('cloudhsm-cli cluster mtls get-enforcement', env)).toContain('none');
       for (const command of [
         'user list',
         'cluster hsm-info',
-        'cluster mtls get-enforcement',
         'cluster mtls list-trust-anchors',
         'quorum token-sign list',
         'quorum token-sign list-quorum-values',

@@ -257,7 +257,11 @@ describe('the suggested statements allow a request that was denied by', () => {
     const TagList = [{ Key: 'a', Value: 'b' }];
     const body = { HsmType: 'hsm2m.medium', Mode: 'FIPS', SubnetIds: ['subnet-0aaaaaaa'], TagList };
     const create = () => call('BaldrApiService.CreateCluster', 'cloudhsm', body, user);
-    await repair(create, 'identity', 'identity');
+    // the permission in EC2 is checked only after those of CloudHSM
+    const { fixes } = await denied(create);
+    expect(fixes.map((fix) => fix.policy)).toEqual(Array(2).fill('identity-based policy'));
+    for (const fix of fixes) await apply(fix);
+    await repair(create, 'identity');
   });
 });
 

@@ -17,7 +17,11 @@ const identify = async (who: SigningOptions): Promise<string> =>
 
 async function readKey(as: string): Promise<SigningOptions> {
   const env = JSON.parse(await text(`env --json --as ${as}`));
-  return { accessKeyId: env.AWS_ACCESS_KEY_ID, secretAccessKey: env.AWS_SECRET_ACCESS_KEY };
+  return {
+    accessKeyId: env.AWS_ACCESS_KEY_ID,
+    secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
+    sessionToken: env.AWS_SESSION_TOKEN || undefined,
+  };
 }
 
 test("a user's key of --as works for IAM too, and only with its secret", async () => {
@@ -64,8 +68,12 @@ test("a token that another role has left is a finding, but STS's keys need their
     return JSON.parse(await text(`env --json --as role/${RoleName}`));
   };
   const [{ AWS_SESSION_TOKEN: sessionToken }] = [await readRole('first'), await readRole('second')];
+  const mixed = { ...(await readKey('role/second')), sessionToken };
+  await expect(identify(mixed)).rejects.toThrow(/invalid/);
+  await daemon.down();
+  await daemon.up({ enforce: false });
   await startCheck(daemon.home);
-  expect(await identify({ ...(await readKey('role/second')), sessionToken })).toContain('/second/');
+  expect(await identify(mixed)).toContain('/second/');
   expect((await readCheck(daemon.home)).findings).toMatchObject([{ rule: 'session-token' }]);
   const session = await query(await findUrl(), 'sts', 'GetSessionToken', {});
   const [accessKeyId, secretAccessKey] = ['AccessKeyId', 'SecretAccessKey'].map((name) =>

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
-import { allow, runScript, seedRole } from '../../support/aws/role-project.js';
+import { allow, ENCRYPT, runScript, seedRole } from '../../support/aws/role-project.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { Installation } from '../../support/daemon/installation.js';
 
@@ -48,7 +48,8 @@ test.for([
   ['run --as role/app', `${INNER_RUN} --no-enforce ${PROBE_INSIDE}`, 'none'],
   ['run --as role/app --no-enforce', `${INNER_RUN} ${PROBE_INSIDE}`, 'none'],
 ] as const)('in %s, `%s` enforces %s', async ([outer, script, mode]) => {
-  const { code, stdout, stderr } = await runScript(outer, SEED, script, { PROBE });
+  // a run with --as needs a request of the role
+  const { code, stdout, stderr } = await runScript(outer, SEED, `${ENCRYPT}; ${script}`, { PROBE });
   expect({ code, mode: findMode(stdout) }, stderr).toEqual({ code: 0, mode });
 });
 

@@ -72,6 +72,7 @@ test.each(['run', 'check', 'drill'])('%s fails if only the root made requests', 
 
 test('asking who the role is does not excuse doing all the work as the root', async () => {
   const ask = `curl -sf --aws-sigv4 aws:amz:us-east-1:sts "$AWS_ENDPOINT_URL" \
+-H "X-Amz-Security-Token: $AWS_SESSION_TOKEN" \
 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -d 'Action=GetCallerIdentity&Version=2011-06-15'`;
   const run = (script: string) => runScript('run --as role/app', SEED, script);
   expect(await run(ask)).toMatchObject({ code: 0 });

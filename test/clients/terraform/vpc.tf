@@ -216,9 +216,24 @@ output "network" {
   }
 }
 
+resource "aws_kms_key" "logs" {
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [
+      { Effect = "Allow", Principal = { AWS = local.root }, Action = "kms:*", Resource = "*" },
+      {
+        Effect    = "Allow"
+        Principal = { Service = "logs.us-west-2.amazonaws.com" }
+        Action    = "kms:*"
+        Resource  = "*"
+      },
+    ]
+  })
+}
+
 resource "aws_cloudwatch_log_group" "hsms" {
   name              = "/aws/cloudhsm/example"
   retention_in_days = var.generation == 1 ? 365 : 0
-  kms_key_id        = var.generation == 1 ? "arn:aws:kms:us-west-2:123456789012:key/example" : null
+  kms_key_id        = var.generation == 1 ? aws_kms_key.logs.arn : null
   tags              = { "generation-${var.generation}" = "yes" }
 }

@@ -38,9 +38,7 @@ export function addMtls(cluster: Command, { context, run, runPublic }: Tree): vo
   clusterCommand(mtls, 'list-trust-anchors', 'list the trust anchors').action(
     action(list, runPublic),
   );
-  clusterCommand(mtls, 'get-enforcement', 'show the enforcement level').action(
-    action(getLevel, runPublic),
-  );
+  clusterCommand(mtls, 'get-enforcement', 'show the enforcement level').action(action(getLevel));
   change('set-enforcement', 'require client certificates, or stop (the user admin, over mtls)')
     .addOption(choiceOption('--level <level>', 'cluster: require them', MTLS_LEVELS))
     .action(action(setLevel));
