@@ -30,6 +30,7 @@ const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   [/^NotFoundException: Alias/, { kind: 'unknown-alias' }],
   [/^InvalidArnException: Key Aliases/, { kind: 'alias-not-allowed' }],
   [/^(?:TagException: Invalid tag|UnsupportedOperationException: $)/, { kind: 'reason-in-audit' }],
+  [/^ValidationException: Invalid EncryptionContext$/, { kind: 'reason-in-audit' }],
   [/^KeyspanRefused: cluster-/, { kind: 'cluster-state' }],
   [/^HsmBusy: an HSM holds at most /, { kind: 'hsm-full' }],
   [/KEYSPAN_TIMEOUT_FACTOR\.$/, { kind: 'timeout' }],

@@ -80,6 +80,7 @@ test('a report fails for a refusal that the program has swallowed', async () => 
   const script = `${EMPTY_VALUE} || true; keyspan call ListKeys; keyspan report`;
   const { code, stdout, stderr } = await runScript('run', SEED, script);
   expect(stdout).toContain('Refused [empty-context-value]');
+  expect(stderr).toContain('audit tail --errors');
   // the closing line is only about the requests that Keyspan has accepted
   expect(stderr).not.toContain('AWS would refuse');
   expect(stderr).toMatch(

@@ -16,7 +16,7 @@ interface RequestContexts {
 }
 
 const refuse = (reason: string): Error =>
-  new ExplainedError('ValidationException', reason, INVALID_CONTEXT);
+  new ExplainedError('ValidationException', reason, INVALID_CONTEXT, { kind: 'reason-in-audit' });
 
 /**
  * A re-encryption may keep the pairs of its old ciphertext, even if the rule is enforced.
