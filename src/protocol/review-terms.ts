@@ -1,4 +1,5 @@
 // What every reader of a review needs. It imports no schema, so that a browser can load it.
+import { line } from '../core/text/printable-text.js';
 import { sh } from '../core/text/shell-words.js';
 import type { Review, ReviewedRule, ReviewFinding } from './cloudhsm/review.js';
 
@@ -83,3 +84,6 @@ export function explainKeyCollection({ rules, cluster }: Review): string[] {
     'Read its first lines, which say how to choose the account and the login.',
   ];
 }
+
+export const describeMissing = ({ missing }: Review): string =>
+  line`To pass, the review also needs: ${missing.join('; ')}.`;

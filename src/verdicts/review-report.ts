@@ -8,6 +8,7 @@ import { EXIT } from '../terminal/output.js';
 import {
   CLI_PROMPT,
   DELETE_TOKENS,
+  describeMissing,
   explainKeyCollection,
   FINDINGS_SHOWN_MAX,
   FIX_INSTRUCTIONS,
@@ -132,9 +133,6 @@ const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>
 const UNUSED_INPUT = 'With --strict, the problems with the input fail the review.';
 const failsForInput = ({ strict, problems }: Review): boolean => strict && problems.length > 0;
 
-const describeMissing = ({ missing }: Review): string =>
-  line`--production also needs: ${missing.join('; ')}.`;
-
 const describeDoubts = ({ inDoubt }: Review): string =>
   `An unknown value may hide a finding of ${inDoubt.join(', ')}, so the review fails.`;
 
@@ -228,7 +226,7 @@ function explainFailure(review: Review): string {
   const reasons: string[] = [];
   if (faults) reasons.push(`faults fail the review (${faults})`);
   if (advice) reasons.push(`advice fails the review with --production (${advice})`);
-  if (review.missing.length > 0) reasons.push('an input that --production needs is missing');
+  if (review.missing.length > 0) reasons.push('an essential input is missing');
   if (review.inDoubt.length > 0) reasons.push('an unknown value may hide a finding');
   if (review.strict && review.rules.some(isUnchecked)) {
     reasons.push('--strict requires every rule to be checked');

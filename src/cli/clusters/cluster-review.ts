@@ -46,7 +46,7 @@ function refuse(message: string): never {
   throw new KeyspanError('KeyspanUsage', message);
 }
 
-/** The exit code is 1 for a fault, and with `--production` also for advice or a missing input. */
+/** The exit code is 1 for a fault or a missing input, and with `--production` also for advice. */
 export async function review(options: ReviewOptions): Promise<number> {
   const { target = options.cluster, report, junit, baseline, production, at } = options;
   if (options.commands) {

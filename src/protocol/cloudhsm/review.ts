@@ -62,7 +62,7 @@ export interface Review {
   /** in the order in which it is safe to repair them */
   readonly findings: readonly ReviewFinding[];
   readonly rules: readonly ReviewedRule[];
-  /** what `--production` needs, and has not got */
+  /** the essential inputs that the review lacks */
   readonly missing: readonly string[];
   /** the rules that fail the review because an unknown value may hide a finding of theirs */
   readonly inDoubt: readonly string[];

@@ -74,8 +74,12 @@ export class Evidence {
   /** @returns undefined unless the whole output is there, and can be read as far as it matters */
   find<N extends OutputName>(name: N, isIrrelevant?: IsIrrelevant): Item<N>[] | undefined {
     const items = this.listKnown(name, isIrrelevant);
-    const isWhole = this.#pages.has(name) && !this.#incomplete.has(name);
-    return isWhole && !this.#isInDoubt(name, isIrrelevant) ? items : undefined;
+    return this.isWhole(name) && !this.#isInDoubt(name, isIrrelevant) ? items : undefined;
+  }
+
+  /** Whether all pages of an output are there. */
+  isWhole(name: OutputName): boolean {
+    return this.#pages.has(name) && !this.#incomplete.has(name);
   }
 
   /** What an incomplete list shows is still true. */

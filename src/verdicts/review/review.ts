@@ -8,7 +8,7 @@ import { dismissForeignItems } from './foreign-items.js';
 import { KEY_RULES } from './key-rules.js';
 import { MTLS_RULES } from './mtls-rules.js';
 import { NETWORK_RULES } from './network-rules.js';
-import { OUTPUTS } from './outputs.js';
+import { OUTPUTS, type OutputName } from './outputs.js';
 import { DAY_MS, type Case, type NamedCertificates } from './case.js';
 import { listFindings, type FoundIssue } from './findings.js';
 import { unlessActive, unlessRunning, type Issue, type ReviewRule } from './rule.js';
@@ -84,22 +84,34 @@ async function apply(rule: ReviewRule, given: Case): Promise<Judgment> {
   };
 }
 
-/** Without these, `--production` would pass a cluster of which almost nothing is known. */
-function listMissing(given: Case, rules: readonly ReviewedRule[]): string[] {
+/** Without these, a review would pass a cluster of which almost nothing is known. */
+function listMissing(
+  given: Case,
+  rules: readonly ReviewedRule[],
+  { production }: Pick<Review, 'production'>,
+): string[] {
   const { State } = given.cluster;
-  if (State === 'UNINITIALIZED') {
-    const open = rules.filter(({ id }) => id === 'hsm-identity' || id === 'invalid-claim');
-    return open.flatMap(({ id, result, reason }) =>
-      result === 'not checked' ? `${id}, because ${reason}` : [],
-    );
-  }
+  if (State === 'UNINITIALIZED') return listMissingCertificates(rules, { production });
   if (unlessActive(given)) return State === 'INITIALIZED' ? [] : [`a cluster that is not ${State}`];
   const { evidence } = given;
+  const isLacking = (name: OutputName): boolean =>
+    (production && evidence.hasUnread(name)) || (name !== 'clusters' && !evidence.isWhole(name));
   const outputs = (unlessRunning(given) ? (['clusters', 'backups'] as const) : NEEDED)
-    .filter((name) => evidence.hasUnread(name) || (name !== 'clusters' && !evidence.find(name)))
+    .filter(isLacking)
     .map((name) => OUTPUTS[name].command);
   const isPending = rules.some((one) => one.id === 'no-recent-backup' && one.reason !== undefined);
-  return outputs.length === 0 && isPending ? ['a READY backup'] : outputs;
+  return production && outputs.length === 0 && isPending ? ['a READY backup'] : outputs;
+}
+
+/** People verify the HSM before they sign its CSR, so only `--production` needs both rules. */
+function listMissingCertificates(
+  rules: readonly ReviewedRule[],
+  { production }: Pick<Review, 'production'>,
+): string[] {
+  const essential = rules.filter(({ id }) => id === 'hsm-identity' || id === 'invalid-claim');
+  const unchecked = essential.filter(({ result }) => result === 'not checked');
+  if (!production && unchecked.length < essential.length) return [];
+  return unchecked.map(({ id, reason }) => `${id}, because ${reason}`);
 }
 
 /**
@@ -138,7 +150,7 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   }
   const findings = listFindings(given, found, { production, accepted });
   const isTooPartial = strict && (rules.some(isUnchecked) || evidence.problems.length > 0);
-  const missing = production ? listMissing(given, rules) : [];
+  const missing = listMissing(given, rules, { production });
   const isSufficient = missing.length === 0 && inDoubt.length === 0 && !isTooPartial;
   return {
     version: 1,

@@ -32,7 +32,7 @@ test('a missing input is not checked, and only the four main ones are required',
   const part = await review({ users: undefined });
   expect(part).toMatchObject({ passed: false, missing: ['user list'] });
   expect(getResult(part, 'too-few-approvers')).toBe('not checked');
-  expect((await review({ users: undefined }, { production: false })).passed).toBe(true);
+  expect((await review({ users: undefined }, { production: false })).passed).toBe(false);
 });
 
 test("says what to do if EC2 does not know the cluster's VPC", async () => {

@@ -96,6 +96,21 @@ test.each<[object, RegExp[]]>([
   expect(missing).toEqual(lacking.map((words) => expect.stringMatching(words)));
 });
 
+test.each<[object, RegExp[]]>([
+  [{}, []],
+  [{ users: undefined }, [/user list/]],
+  [{ backups: undefined, quorums: undefined }, [/describe-backups/, /list-quorum-values/]],
+  [{ backups: { Backups: [BACKUP], NextToken: 'more' } }, [/describe-backups/]],
+  [{ ...withCluster({ Hsms: [] }), users: undefined, quorums: undefined }, []],
+  [withCluster({ State: 'UNINITIALIZED' }), [/^hsm-identity, because/, /^invalid-claim, because/]],
+  [withCluster({ State: 'CREATE_IN_PROGRESS' }), [/not CREATE_IN_PROGRESS/]],
+  [{ ...withBackupIn('CREATE_IN_PROGRESS'), ...withCluster({ CreateTimestamp: NOW / 1_000 }) }, []],
+])('any review fails without its essential input: %j', async (files, lacking) => {
+  const { missing, passed } = await review(files, { production: false });
+  expect(missing).toEqual(lacking.map((words) => expect.stringMatching(words)));
+  expect(passed).toBe(lacking.length === 0);
+});
+
 test('--at may precede no backup by more than a day', async () => {
   const files = {
     backups: { Backups: [{ ...BACKUP, BackupId: 'a', CreateTimestamp: 1 }, BACKUP] },

@@ -2,7 +2,7 @@ import type { ComponentChildren as Children } from 'preact';
 import { capitalize } from '../../../core/text/capitalize.js';
 import { printable } from '../../../core/text/printable-text.js';
 import type { Review } from '../../../protocol/cloudhsm/review.js';
-import { isUnchecked, listHeadlines } from '../../../protocol/review-terms.js';
+import { describeMissing, isUnchecked, listHeadlines } from '../../../protocol/review-terms.js';
 import { ActionButton } from '../components/action-button.js';
 import { Notice } from '../components/layout.js';
 import type { Tone } from '../components/status.js';
@@ -54,6 +54,7 @@ export function Verdict({ review, children }: { review: Review; children?: Child
         {unchecked > 0 && `${plural(unchecked, 'rule')} could not be checked, or only in part. `}
         This was the cluster's state at {summary['as of']}.
       </p>
+      {review.missing.length > 0 && <p>{describeMissing(review)}</p>}
       {children}
     </Notice>
   );
