@@ -133,6 +133,8 @@ export interface Call extends CallOutcome {
   readonly sender?: Sender | undefined;
   /** true for a read that does not count as waiting under `--require-waits` */
   readonly isPassive?: boolean;
+  /** true for a KMS request of one of Keyspan's own commands, except `keyspan call` */
+  readonly isSetUp?: boolean;
   /** true for S3's calls to KMS, because S3 applies the rule about contexts to its own requests */
   readonly isContextChecked?: boolean;
   /** set by KMS for callers' requests; absent for its background work */

@@ -73,7 +73,7 @@ export async function openOperatorSocket(
   const { clusters, jobs, recovery } = hsms;
   const handlers: Omit<OperatorHandlers, ServiceAction | LaterAction> = {
     ...dataPlane.operator(),
-    ...hsmHandlers(hsms, events),
+    ...hsmHandlers({ ...hsms, waits: context.waits }, events),
     ...clusterHandlers(clusters, context.locateEni),
     ...repairHandlers({ clusters, jobs, recovery, events, status, nameLost, findObjectFiles }),
     ClusterRecoverHsms: async ({ backupFile }) => ({

@@ -7,6 +7,7 @@ import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { describeLost } from '../cluster/repair/lost-keys.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import type { RequiredWaits } from '../core/tasks/required-waits.js';
 import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
 import type { NameLost } from './diagnosis/key-troubles.js';
@@ -16,6 +17,7 @@ export interface BackupActionsOptions {
   readonly jobs: Pick<BackupJobs, 'create'>;
   readonly control: Pick<ControlPlane, 'find'>;
   readonly events: Events;
+  readonly waits?: RequiredWaits | undefined;
   readonly nameLost: NameLost;
   /** see `SimulatedTime` */
   readonly steady: () => number;
@@ -26,7 +28,7 @@ export interface BackupActionsOptions {
 
 /** The operator's actions on backups. The daemon reads and writes the files itself. */
 export function backupHandlers(options: BackupActionsOptions) {
-  const { backups, jobs, control, events, steady } = options;
+  const { backups, jobs, control, events, steady, waits } = options;
   const toBackupStatus = (record: BackupRecord): BackupStatus => ({
     id: record.id,
     cluster: record.cluster,
@@ -40,7 +42,9 @@ export function backupHandlers(options: BackupActionsOptions) {
   return {
     BackupCreate: async ({ cluster: id, skipLost = false }) => {
       const cluster = control.find(id);
-      const { record, omitted } = await jobs.create(cluster, { skipLost });
+      const { record: taken, omitted } = await jobs.create(cluster, { skipLost });
+      await waits?.skip(backups.listSlowSteps(taken));
+      const record = backups.find(taken.id) ?? taken;
       events.operatorEvent({ action: 'backup create', target: record.id });
       if (omitted.length === 0) return toBackupStatus(record);
       const listed = describeLost(

@@ -6,6 +6,7 @@ import type { RunningCluster } from '../cluster/running-cluster.js';
 import { KeyspanError } from '../core/errors.js';
 import { withKind } from '../core/errors/detail.js';
 import type { HsmId } from '../core/ids.js';
+import type { RequiredWaits } from '../core/tasks/required-waits.js';
 import type { HsmStatus } from '../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from './server.js';
 import { selectCluster } from './cluster-actions.js';
@@ -25,7 +26,8 @@ function unknownHsm(id: string): never {
 
 interface HsmParts {
   readonly clusters: Clusters;
-  readonly control: Pick<ControlPlane, 'createHsm' | 'waitForCsr'>;
+  readonly control: Pick<ControlPlane, 'createHsm' | 'waitForCsr' | 'listSlowSteps'>;
+  readonly waits?: RequiredWaits | undefined;
 }
 
 /**
@@ -33,7 +35,7 @@ interface HsmParts {
  * apply: the zone needs a subnet, and there is only one HSM until the activation.
  */
 async function addHsm(
-  { control }: HsmParts,
+  { control, waits }: HsmParts,
   cluster: RunningCluster,
   given: string | undefined,
 ): Promise<Member> {
@@ -46,6 +48,8 @@ async function addHsm(
   const member = await control.createHsm(cluster, az ?? emptiest);
   await cluster.membership.waitUntilActive(member.id);
   await control.waitForCsr(cluster.id);
+  const steps = control.listSlowSteps(({ id }) => id === cluster.id);
+  await waits?.skip(steps.filter(({ resource }) => resource === member.id));
   // it may have been deleted while the CSR was being created
   return await cluster.membership.waitUntilActive(member.id);
 }

@@ -63,7 +63,7 @@ export function keyHandlers(parts: KeyParts) {
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
-      const call = { requestId: newRequestId(), deadline, proxyCa };
+      const call = { requestId: newRequestId(), deadline, proxyCa, isSetUp: !isDirect };
       const { vpcEndpoint } = parts.callers;
       const origin = { ...(isDirect ? DIRECT_ORIGIN : ORIGIN), vpcEndpoint };
       const caller = { principal, region, origin };

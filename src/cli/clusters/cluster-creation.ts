@@ -6,7 +6,11 @@ import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { BackupStatus } from '../../protocol/keyspan/backup-actions.js';
 import { createHsm, requestCluster, waitForState } from '../../protocol/setup/cluster-steps.js';
-import type { ClusterStatus, NextStep } from '../../protocol/keyspan/operator.js';
+import type {
+  ClusterStatus,
+  InstallationStatus,
+  NextStep,
+} from '../../protocol/keyspan/operator.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
 import { withHint } from '../../terminal/error-text.js';
@@ -49,6 +53,7 @@ export async function buildCluster(
   const backup = await findBackup(home, options.fromBackup);
   const { account, region } = backup ?? status;
   const steps = new AwsSteps(options, status, { account, region: options.region ?? region });
+  if (backup?.state === 'CREATE_IN_PROGRESS') await waitForBackup(options, status, backup);
   const { id, zones } = await requestCluster(steps, {
     backup,
     mode: options.mode && MODES[options.mode],
@@ -94,6 +99,20 @@ async function findBackup(home: Home, id: string | undefined): Promise<BackupSta
   if (found) return found;
   const error = new KeyspanError('KeyspanUsage', `there is no backup ${id}`);
   throw withHint(error, '`keyspan backup list` shows the backups.');
+}
+
+async function waitForBackup(
+  options: CreateOptions,
+  status: InstallationStatus,
+  { id, account, region }: BackupStatus,
+): Promise<void> {
+  type Result = { readonly Backups: readonly unknown[] };
+  const steps = new AwsSteps(options, status, { account, region });
+  const params = { Filters: { backupIds: [id], states: ['CREATE_IN_PROGRESS'] } };
+  await steps.waitFor(`${id} to be READY`, async () => {
+    const { Backups } = await steps.callCloudHsm<Result>('DescribeBackups', params);
+    return Backups.length === 0;
+  });
 }
 
 function adviseUndeleting({ id, region, state }: BackupStatus): string | undefined {

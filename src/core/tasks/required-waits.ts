@@ -44,6 +44,11 @@ export class RequiredWaits {
     await Promise.all(seen.map((step) => step.finish()));
   }
 
+  /** Ends steps that one of Keyspan's own commands has begun, because no script waits for those. */
+  async skip(steps: readonly SlowStep[]): Promise<void> {
+    await Promise.all(steps.map((step) => step.finish()));
+  }
+
   /**
    * Runs a request, after ending the steps that caused it to be refused the last time. A step that
    * was only read stays in progress, because a script that looks once and goes on has not waited.

@@ -115,7 +115,10 @@ test("each slow step of a cluster's life needs a wait", async () => {
   });
 
   await step('a backup and its copies', async () => {
-    const { id: BackupId } = await callOperator(home, 'BackupCreate', { cluster });
+    const { id: BackupId } = await eventually(async () => {
+      const { backups } = await callOperator(home, 'BackupList');
+      return backups.find((backup) => backup.cluster === cluster);
+    }, 'the activation is followed by a backup');
     await shell(`keyspan cluster review ${cluster} || true`);
     const Filters = { backupIds: [BackupId], states: ['READY'] };
     expect((await cloudHsm.describeBackups({ Filters })).Backups).toEqual([]);

@@ -69,7 +69,9 @@ async function rotateKeyOnDemand(
   if (found.pendingRotation) await finishRotation(kms, found, call.deadline);
   const key = found.pendingRotation ? findRotatable(kms, request) : found;
   const imported = key.origin === 'EXTERNAL' ? findNextMaterial(kms, key) : undefined;
-  if (kms.timeScale > 0) await beginRotation(kms, call, key, imported);
+  // no script waits for `keyspan key rotate`
+  const skipsWait = kms.waits && call.isSetUp;
+  if (kms.timeScale > 0 && !skipsWait) await beginRotation(kms, call, key, imported);
   else if (imported) await rotateToImported(kms, call, key, imported);
   else {
     await rotate(kms, request, key, 'ON_DEMAND', () => {

@@ -24,7 +24,7 @@ test('a rotation in progress survives a restart, and follows snapshots', async (
     (await kms.getKeyRotationStatus({ KeyId })).OnDemandRotationStartDate;
 
   await step('a restarted daemon ends it at the second poll', async () => {
-    expect(await run('key', 'rotate', KeyId)).toContain('is being rotated');
+    await kms.rotateKeyOnDemand({ KeyId });
     await daemon.down();
     kms = await start();
     await fetchStart();
