@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A production runbook for AWS CloudHSM. docs/guides/clusters-without-a-key-store.md explains it. To rehearse it:
 #
-#     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- bash runbook.sh
+#     POLL=0.2 keyspan check --hsms 1 --cloudhsm -- bash runbook.sh
 #
 # It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
 case ${BASH_VERSION:-0.0} in

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The second day of the cluster that runbook.sh has built. docs/guides/clusters-without-a-key-store.md explains it. To rehearse both:
 #
-#     POLL=0.2 keyspan check --hsms 1 --cloudhsm --require-waits -- sh -c 'bash runbook.sh && bash second-day.sh'
+#     POLL=0.2 keyspan check --hsms 1 --cloudhsm -- sh -c 'bash runbook.sh && bash second-day.sh'
 #
 # Run it in the folder that has the runbook's keys and certificates. Comments that start with "On AWS:" mark what differs there.
 set -euo pipefail

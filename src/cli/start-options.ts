@@ -43,7 +43,7 @@ A file for --seed. A key without an id gets the same one every time:
 /** Adds the options that `up` and `run` pass to the daemon. Add a command's own options first. */
 export function withStartOptions(command: Command, flags: typeof FLAGS): Command {
   for (const { name, flag, long: bare, help, negatedHelp, type } of flags) {
-    // `check` has its own --fips, which only adds rules to the report
+    // `check` has its own --fips and --require-waits
     if (help === undefined || command.options.some(({ long }) => long === flag)) continue;
     const option = new Option(flag, help);
     if (name === 'zone') option.argParser(parseZone);

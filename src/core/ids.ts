@@ -90,9 +90,9 @@ export const newPolicyId = (): string => iamId('ANPA', 17);
 export const newInstanceProfileId = (): string => iamId('AIPA', 17);
 /** the access key id of a user */
 export const newAccessKeyId = (): string => iamId('AKIA', 16);
-/** the access key id of a session */
 /** It tells STS's keys from made-up ones and AWS's, even without their tokens. */
 const SESSION_KEY_PREFIX = 'ASIAKSPN';
+/** the access key id of a session */
 export const newSessionKeyId = (): string => iamId(SESSION_KEY_PREFIX, 12);
 export const isSessionKeyId = (id: string): boolean => id.startsWith(SESSION_KEY_PREFIX);
 /** The access key id of an external key store: 20 to 30 characters of [A-Z2-7]. */

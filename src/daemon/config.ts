@@ -15,8 +15,8 @@ import { FLAGS } from '../settings/flags.js';
 import { readSettings, type Source, type Sources } from '../settings/read-settings.js';
 import { ALL_SETTINGS, nameVariable, SETTINGS, type Settings } from '../settings/settings.js';
 import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
-import { isInsideCheck } from '../home/run-state/run-folder.js';
 import { isFreshCopy } from '../home/home-processes.js';
+import { CHECK_OPTIONS, chooseCheckDefaults } from './check-defaults.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -37,6 +37,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly bindGiven: boolean;
   /** false if `pkcs11Profile` is only the default */
   readonly pkcs11ProfileGiven: boolean;
+  /** false if no flag, variable or file has given `requireWaits` */
+  readonly requireWaitsGiven: boolean;
   /** the access key of the account's root; if undefined, the existing key is kept */
   readonly accessKey?: AccessKeyPair | undefined;
   readonly sources: Sources;
@@ -85,7 +87,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...others,
     ...splitAccount(settings),
     ...given,
-    enforce: chooseEnforcement(settings, { isChecked: 'checked' in values }),
+    ...chooseCheckDefaults(settings, sources, values),
     home,
     isCopy: isFreshCopy(home),
     stored: {
@@ -96,18 +98,6 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     backupFile,
     startedWith,
   };
-}
-
-/**
- * Unless the user has chosen, a check accepts every violation, so that one run finds them all. So
- * does a stand-in, like the emulator that it replaces.
- */
-function chooseEnforcement(
-  { enforce, standIn }: Settings,
-  { isChecked }: { readonly isChecked: boolean },
-): boolean | undefined {
-  if (enforce !== undefined) return enforce;
-  return isChecked || isInsideCheck() || standIn !== undefined ? false : undefined;
 }
 
 function splitAccount({ account, seed }: Settings): Pick<DaemonConfig, 'account' | 'arnAccount'> {
@@ -157,7 +147,7 @@ function parseArguments(argv: readonly string[]): Record<string, unknown> {
   for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'has-mode']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check', 'checked', 'backup-on-stdin', 'has-own-key']) {
+  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key', ...CHECK_OPTIONS]) {
     options[long] = { type: 'boolean' };
   }
   for (const { long, type, negatedHelp } of FLAGS) {

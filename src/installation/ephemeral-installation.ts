@@ -50,6 +50,11 @@ export interface EphemeralOptions extends StartOptions, ProjectOptions {
    * @internal
    */
   readonly isChecked?: boolean;
+  /**
+   * requires waits unless a setting says otherwise. Unlike a flag, it gives way to a time scale
+   * @internal
+   */
+  readonly waitsByDefault?: boolean;
 }
 
 /**
@@ -114,7 +119,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { projectSettings, inheritance, isChecked, ...given }: EphemeralOptions,
+    { projectSettings, inheritance, isChecked, waitsByDefault, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -136,7 +141,11 @@ export class EphemeralInstallation implements AsyncDisposable {
       detached: true,
       lifeline: true,
       lock,
-      args: [...(file ? ['--settings', file.path] : []), ...(isChecked ? ['--checked'] : [])],
+      args: [
+        ...(file ? ['--settings', file.path] : []),
+        ...(isChecked ? ['--checked'] : []),
+        ...(waitsByDefault ? ['--waits-by-default'] : []),
+      ],
     };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
     this.#child = child;

@@ -91,7 +91,7 @@ export async function addProjectSettings<T extends DaemonOptions>(
   for (const { name, option, help } of FLAGS) {
     if (help === undefined || !(name in projectSettings)) continue;
     merged[option] ??= projectSettings[name];
-    // the command line fills in a switch that is on by default, so `false` stays in the file
+    // most switches have no flag for `false`, so that value stays in the file
     if (projectSettings[name] !== false) delete projectSettings[name];
   }
   return { ...(merged as T), projectSettings };

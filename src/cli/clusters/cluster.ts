@@ -89,10 +89,7 @@ function defineReview(cluster: Command): void {
       "review a cluster's zones, users, quorums and backups; exit code 1 if it finds a fault",
     )
     .argument('[target]', "a cluster's id, or a folder with the output of AWS's tools")
-    .option(
-      '--production',
-      'also fail for findings that are marked Advice',
-    )
+    .option('--production', 'also fail for findings that are marked Advice')
     .option('--strict', 'also fail if a rule could not be checked')
     .option('--all', 'also list the rules that have passed or do not apply')
     .option(

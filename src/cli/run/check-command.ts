@@ -1,8 +1,14 @@
 import type { Command } from '../command.js';
 import type { ExitStatus } from '../../installation/child.js';
+import { nameVariable } from '../../settings/settings.js';
 import { runCheck } from '../../verdicts/check/check.js';
 import { refuse, type Words } from '../../verdicts/runner/plan.js';
-import { expectErrorsOption, failOnWasteOption, programOption } from './verdict-options.js';
+import {
+  expectErrorsOption,
+  failOnWasteOption,
+  noRequireWaitsOption,
+  programOption,
+} from './verdict-options.js';
 import {
   addRunningCommand,
   handleRun,
@@ -27,10 +33,10 @@ interface Options extends RunOptions {
 export function define(program: Command): void {
   const description = 'run a command, and report what KMS, IAM or CloudHSM would refuse';
   const command = addRunningCommand(program, 'check', description)
-    .option(
-      '--fips',
-      'also report what a cluster in FIPS mode would refuse; FIPS mode is the default on AWS',
-    )
+    .option('--fips', 'judge by the rules of FIPS mode, even if the setting fips is false')
+    .option('--no-fips', "leave out the rules of FIPS mode, although that mode is AWS's default")
+    .option('--require-waits', 'require waits, even if the setting requireWaits is false')
+    .addOption(noRequireWaitsOption())
     .addOption(programOption('check only the calls of this program'))
     .option('--all', 'print all findings; by default, a terminal shows only one screen')
     .option('--report <file>', 'also write the report as JSON')
@@ -39,15 +45,21 @@ export function define(program: Command): void {
     .addOption(failOnWasteOption())
     .addOption(expectErrorsOption())
     .option('--no-fail', "exit with the command's code, even if there are findings");
-  handleRun(withWatchingOptions(command, ['junit', 'expect-errors', 'all']), check);
+  const rare = ['fips', 'require-waits', 'junit', 'expect-errors', 'all'];
+  handleRun(withWatchingOptions(command, rare), check);
 }
 
 async function check(options: Options, command: Words): Promise<ExitStatus> {
   const { fips, fail: fails, program: programs, ...others } = options;
   const { all, report, junit, baseline, expectErrors, failOnWaste, ...rest } = others;
   if (failOnWaste && !fails) refuse('Give either --fail-on-waste or --no-fail.');
-  const target = fips ? 'cloudhsm-fips' : 'cloudhsm';
+  // a daemon has no flag that turns a setting off, so its variable would win
+  for (const name of ['fips', 'requireWaits'] as const) {
+    if (options[name] === false) delete process.env[nameVariable(name)];
+  }
+  // --fips adds only rules, and leaves the cluster's mode to the settings
+  const settings = { ...rest, ...(fips === false && { fips }) };
   const demands = { fails, baseline, expectErrors, failOnWaste };
-  const plan = { target, programs, all, report, junit, ...demands } as const;
-  return await runCheck(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
+  const plan = { fips, programs, all, report, junit, ...demands };
+  return await runCheck(toRunPlan(settings, { command, watchesSoftHsm: true }), plan);
 }

@@ -6,7 +6,7 @@ import { EXIT, note } from '../../terminal/output.js';
 import type { ReportPlan } from '../../verdicts/report/report.js';
 import { refuse } from '../../verdicts/runner/plan.js';
 import type { Command } from '../command.js';
-import { expectErrorsOption, failOnWasteOption } from './verdict-options.js';
+import { expectErrorsOption, failOnWasteOption, noRequireWaitsOption } from './verdict-options.js';
 
 interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly dir?: string;
@@ -14,7 +14,15 @@ interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
   readonly reset?: boolean;
 }
 
-const OF_CHECK = ['report', 'junit', 'baseline', 'expectErrors', 'failOnWaste', 'all'];
+const OF_CHECK = [
+  'report',
+  'junit',
+  'baseline',
+  'expectErrors',
+  'failOnWaste',
+  'requireWaits',
+  'all',
+];
 
 /** `keyspan report` */
 export function define(program: Command): void {
@@ -40,6 +48,7 @@ export function define(program: Command): void {
     .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')
     .addOption(failOnWasteOption().conflicts('as'))
     .addOption(expectErrorsOption())
+    .addOption(noRequireWaitsOption())
     .addOption(reset.conflicts([...OF_CHECK, 'policy', 'as']))
     .handle(report);
 }

@@ -82,9 +82,10 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
  * @param rare the command's own options that only `--help --all` shows
  */
 export function withWatchingOptions(command: Command, rare: readonly string[] = []): Command {
-  const own = command.options.map((option) => option.name()).filter((name) => !rare.includes(name));
+  const own = command.options.map((option) => option.name());
+  const usual = [...new Set([...own, 'module', 'fips'])].filter((name) => !rare.includes(name));
   withInstallationOptions(command);
-  shortenHelp(command, [...new Set([...own, 'module', 'fips']), COMMON].join(' '));
+  shortenHelp(command, [...usual, COMMON].join(' '));
   // after --softhsm, so that neither is the default
   return command.option('--no-softhsm', 'do not watch programs that load SoftHSM2');
 }

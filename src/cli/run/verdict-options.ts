@@ -3,7 +3,16 @@ import { InvalidArgumentError, Option } from 'commander';
 import { warnOnce } from '../../terminal/warn-once.js';
 
 export const expectErrorsOption = (): Option =>
-  new Option('--expect-errors', 'pass even if every AWS request of the program has failed');
+  new Option(
+    '--expect-errors',
+    'pass even if every AWS request has failed, or if some had no known access key',
+  );
+
+export const noRequireWaitsOption = (): Option =>
+  new Option(
+    '--no-require-waits',
+    'do not judge whether the program waits for the operations that are slow on AWS',
+  );
 
 export const failOnWasteOption = (): Option =>
   new Option(

@@ -140,7 +140,7 @@ function hasOtherFlags(
   commands: readonly OuterCommand[],
 ): boolean {
   const flags = new Set(listUnmetFlags(outer.status, own));
-  // `check --fips` has that option, although its cluster is not in FIPS mode
+  // a check judges by FIPS mode, although its cluster is not in that mode
   if (commands.some(({ plan }) => plan.check === 'cloudhsm-fips')) flags.delete('--fips');
   return flags.size > 0;
 }

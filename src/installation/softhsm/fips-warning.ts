@@ -11,6 +11,6 @@ export function warnOfFipsMode({
   if (!cluster?.fips || !(tokens || settings['module'] || usesSoftHsm)) return undefined;
   return (
     'Warning: FIPS mode does not restrict SoftHSM2, the library of --module or the tokens of ' +
-    '--token. For these, keyspan check --fips reports what CloudHSM would refuse.'
+    '--token. For these, keyspan check reports what CloudHSM would refuse.'
   );
 }

@@ -37,14 +37,10 @@ export function findSession(
   return view && { label: undefined, token: undefined, hasUser: view.user === 'user' };
 }
 
-/** Whether a session is on a cluster in FIPS mode. Undefined if there is no such session. */
-export function isOnFipsCluster(
-  application: ObservedApplication,
-  session: number,
-): boolean | undefined {
-  if (application.softHsm) return false;
-  const view = findView(application, session);
-  return view && view.cluster.record.mode === 'FIPS';
+/** Whether a session's cluster was created outside FIPS mode, as it would have been on AWS. */
+export function hasChosenNonFips(application: ObservedApplication, session: number): boolean {
+  const record = findView(application, session)?.cluster.record;
+  return record !== undefined && record.origin !== 'installation' && record.mode !== 'FIPS';
 }
 
 /** Counts the token objects that a session can see in a cluster. Undefined for SoftHSM2. */

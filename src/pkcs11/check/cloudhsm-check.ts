@@ -1,4 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
+import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
 import { describeBreach, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
 import { FindingList } from './finding-list.js';
@@ -10,7 +11,7 @@ import { nameFunction } from '../trace/describe-call.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { fitAdvice } from './advice.js';
 import { ApplicationCheck } from './application-check.js';
-import { findAnsweringProfile, isOnFipsCluster } from './caller.js';
+import { findAnsweringProfile, hasChosenNonFips } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
 import type { SharedKeys } from './token-keys.js';
@@ -36,8 +37,6 @@ export class CloudHsmCheck {
   readonly #programs = new Map<string, number>();
   readonly #functions = new Map<string, number>();
   readonly #mechanisms = new Map<string, number>();
-  /** the modes of the tokens that sessions have used */
-  readonly #modes = new Set<'FIPS' | 'other'>();
   readonly #pending = new Set<Promise<unknown>>();
   readonly #target: CheckTarget;
   readonly #testNames: TestNames;
@@ -64,7 +63,6 @@ export class CloudHsmCheck {
       mechanisms: Object.fromEntries(this.#mechanisms),
       unchecked: { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys },
       ...(this.#tokenSearch.foundNothing && { foundNoToken: true }),
-      ...(this.#modes.has('FIPS') && !this.#modes.has('other') && { onlyFipsClusters: true }),
     };
   }
 
@@ -74,7 +72,7 @@ export class CloudHsmCheck {
 
   /** grows whenever the report gains more than a count */
   get size(): number {
-    return this.#findings.size + this.#programs.size + this.#tokenSearch.size + this.#modes.size;
+    return this.#findings.size + this.#programs.size + this.#tokenSearch.size;
   }
 
   /** Waits for the objects that are being read to judge earlier calls. */
@@ -85,7 +83,6 @@ export class CloudHsmCheck {
   check(finished: FinishedCall): void {
     const { application, request, result } = finished;
     this.#count(finished);
-    this.#noteMode(finished);
     this.#tokenSearch.note(finished);
     const lockout = this.#lockouts.check(finished);
     // a test suite that passes with SoftHSM2 expects the calls that it refuses to fail
@@ -96,10 +93,13 @@ export class CloudHsmCheck {
     const check = this.#findCheck(finished);
     const subjects = new Set<string>();
     const test = this.#testNames.find(application);
+    const isFips = this.#appliesFips(finished);
     const add = (breaches: readonly Breach[]): void => {
       for (const breach of breaches) {
         const { rule, subject } = describeBreach(breach);
-        if (check.rules.has(rule) && !subjects.has(subject)) this.#add(breach, finished, test);
+        if (!isFips && rule in FIPS_RULES) continue;
+        if (check.rules.has(rule) && !subjects.has(subject))
+          this.#add(breach, finished, { test, isFips });
         subjects.add(subject);
       }
     };
@@ -114,7 +114,6 @@ export class CloudHsmCheck {
   forgetFindings(): void {
     this.#findings.clear();
     for (const map of [this.#programs, this.#functions, this.#mechanisms]) map.clear();
-    this.#modes.clear();
     [this.#calls, this.#failedCalls] = [0, 0];
   }
 
@@ -133,10 +132,10 @@ export class CloudHsmCheck {
     if (mechanism) count(this.#mechanisms, nameMechanism(mechanism.type));
   }
 
-  #noteMode({ application, request: { call, args } }: FinishedCall): void {
-    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return;
-    const isFips = isOnFipsCluster(application, args[0] as number);
-    if (isFips !== undefined) this.#modes.add(isFips ? 'FIPS' : 'other');
+  #appliesFips({ application, request: { call, args } }: FinishedCall): boolean {
+    if (this.#target !== 'cloudhsm-fips') return false;
+    if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return true;
+    return !hasChosenNonFips(application, args[0] as number);
   }
 
   #waitFor(judging: Promise<void>): void {
@@ -165,13 +164,17 @@ export class CloudHsmCheck {
     return check;
   }
 
-  #add(breach: Breach, finished: FinishedCall, test: string | undefined): void {
+  #add(
+    breach: Breach,
+    finished: FinishedCall,
+    { test, isFips }: { readonly test: string | undefined; readonly isFips: boolean },
+  ): void {
     const { subject, outcome = 'refused' } = describeBreach(breach);
     this.#findings.add({ subject, outcome }, () => {
       const { application } = finished;
       const { rule, kind, reason, advice } = describeBreach(
         fitAdvice(breach, {
-          isFips: this.#target === 'cloudhsm-fips',
+          isFips,
           isSoftHsm: findAnsweringProfile(application) === 'softhsm',
           hasClient: application.options.cloudHsm !== undefined,
           isJava: application.options.cloudHsm?.component === 'jce',

@@ -109,6 +109,4 @@ export interface CheckReport {
   readonly unchecked: Unchecked;
   /** set if the library had no slot, so that no call reached a token */
   readonly foundNoToken?: true | undefined;
-  /** set if every session was on a cluster in FIPS mode. Records before 0.12.0 lack it */
-  readonly onlyFipsClusters?: true | undefined;
 }

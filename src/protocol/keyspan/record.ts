@@ -1,7 +1,7 @@
 // The record that a daemon keeps for a check, a drill or `--as` (src/verdicts/DESIGN.md).
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
+import { flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
 import { drillRequest, type DrillObservation } from './drill.js';
 import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
 import type { RequestReport } from './request-check.js';
@@ -25,6 +25,8 @@ export const recordPlan = object({
   programs: optional(list(text({ max: 255 }), { max: LIMITS.p11_check_names_max })),
   /** applies CloudHSM's rules to every PKCS #11 call */
   check: optional(oneOf(...CHECK_TARGETS)),
+  /** makes a gap of each slow step that ends at once. Daemons inside the command require waits */
+  requiresWaits: optional(flag),
   drill: optional(drillRequest),
   /** applies from `RoleStart` on, because a seed may have to create the role first */
   role: optional(roleRequest),
@@ -82,6 +84,8 @@ export interface RunRecord {
   readonly callCount: number;
   /** present if the plan has `check` */
   readonly calls?: CheckReport | undefined;
+  /** present if the plan has `check`, except in the records of 0.15.0 and earlier */
+  readonly tokenUse?: readonly TokenUse[] | undefined;
   /** present if the plan has `check`, except in the records of 0.9.0 */
   readonly waste?: WasteReport | undefined;
   readonly requests: RequestReport;
@@ -101,6 +105,13 @@ export interface RunRecord {
   readonly role?: RoleObservation | undefined;
   readonly drill?: DrillObservation | undefined;
 }
+
+/**
+ * - `session`: a program under test has had a session, on any token
+ * - `softhsm-prepared`: `softhsm2-util` has initialized a token, or imported a key
+ * - `softhsm-used`: any program but a set-up tool has had a session on such a token
+ */
+export type TokenUse = 'session' | 'softhsm-prepared' | 'softhsm-used';
 
 export interface ProgramSelection {
   /** the names that `--program` has given, but that made no call */
@@ -135,13 +146,14 @@ export interface Gap {
     | 'unrecorded-calls'
     | 'other-machine'
     | 'earlier-start'
+    | 'idle-installation'
     | 'unlisted-denials'
     | 'unlisted-notes'
     | 'unlisted-callers'
     | 'unscaled-wait'
     | 'early-fields'
     | 'unreviewed-cluster';
-  /** a home, an action, a service, a library, options or a machine; empty for calls */
+  /** a home, an action, a service, a library, options, a machine or a file; empty for calls */
   readonly subject: string;
   /** who has bypassed the role */
   readonly caller?: string | undefined;
@@ -150,6 +162,8 @@ export interface Gap {
 
 /** The name of the program in which Keyspan's own commands make their calls. */
 export const OWN_PROGRAM = 'keyspan';
+
+export const SOFTHSM_UTIL = 'softhsm2-util';
 
 /** The caller of a request whose credentials were refused. No count of requests includes it. */
 export const UNKNOWN_CALLER = 'unknown';

@@ -9,9 +9,6 @@ type Checked = Omit<CheckReport & RequestReport, 'findings' | 'notes'> &
   Pick<RunRecord, 'selection' | 'running'>;
 
 const RUNNING_SHOWN = 8;
-const WITHOUT_FIPS = 'FIPS mode is off, although it is the default on AWS. --fips turns it on.';
-const WITHOUT_FIPS_RULES =
-  "Every session was on a cluster in FIPS mode. Add --fips to check that mode's rules too.";
 
 function formatCounts(counts: Readonly<Record<string, number>>): string {
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a);
@@ -38,13 +35,12 @@ export function listCoverage(checked: Checked): string[] {
       `${count(checked.failedRequests, 'AWS request')} that Keyspan refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
+    calls > 0 && checked.target === 'cloudhsm' && 'the rules of FIPS mode',
     'code that did not run',
   ];
-  const aboutFips = checked.onlyFipsClusters ? WITHOUT_FIPS_RULES : WITHOUT_FIPS;
   const ofCalls = [
     `Calls by program: ${formatCounts(programs)}`,
     `Mechanisms: ${formatCounts(mechanisms)}`,
-    ...(calls > 0 && checked.target !== 'cloudhsm-fips' ? [aboutFips] : []),
   ];
   return [
     ...(calls > 0 || requests === 0 ? ofCalls : []),

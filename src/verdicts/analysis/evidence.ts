@@ -1,10 +1,21 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../../core/counts.js';
-import { CREDENTIAL_ADVICE, lacksValidSignature } from '../../protocol/aws/credential-advice.js';
-import { OWN_PROGRAM, UNKNOWN_CALLER, type RunRecord } from '../../protocol/keyspan/record.js';
+import {
+  CREDENTIAL_ADVICE,
+  lacksKnownKey,
+  lacksValidSignature,
+} from '../../protocol/aws/credential-advice.js';
+import {
+  OTHERS,
+  OWN_PROGRAM,
+  SOFTHSM_UTIL,
+  UNKNOWN_CALLER,
+  type RunRecord,
+} from '../../protocol/keyspan/record.js';
 import { isAboutSeed, type RequestReport } from '../../protocol/keyspan/request-check.js';
 
-const SET_UP_PROGRAMS: readonly string[] = ['softhsm2-util', OWN_PROGRAM];
+export const isSetUpProgram = (name: string): boolean =>
+  name === SOFTHSM_UTIL || name === OWN_PROGRAM;
 
 /** Seeds, hooks, `softhsm2-util` and Keyspan's set-up commands are not the program. */
 interface Evidence {
@@ -22,7 +33,7 @@ export function findEvidence(record: RunRecord): Evidence {
   const { callCount, calls, drill, selection } = record;
   const { requests, setUpRequests, failures = [] } = record.requests;
   const programs = calls ? Object.keys(calls.programs) : drill?.programs;
-  const isTested = (name: string): boolean => !!selection || !SET_UP_PROGRAMS.includes(name);
+  const isTested = (name: string): boolean => !!selection || !isSetUpProgram(name);
   const counted = failures.filter(({ caller }) => caller !== UNKNOWN_CALLER);
   const unknownActions = counted.filter(({ action }) => action.endsWith(':Unknown'));
   return {
@@ -45,6 +56,10 @@ export interface Expectations {
 const NO_TOKEN =
   'The program found no token, so its PKCS #11 calls were not checked. ' +
   'With --no-cluster, the command must first create and activate a cluster.';
+const NO_SESSION =
+  'The program loaded a PKCS #11 library, but opened no session. It may have skipped its tests.';
+const UNUSED_TOKEN =
+  'softhsm2-util prepared a token, but no other program was seen to use SoftHSM2.';
 const ALL_FAILED = 'Every AWS request failed, so nothing was checked.';
 
 /** Says why no verdict on this record can be a pass, although it may have no findings. */
@@ -55,19 +70,45 @@ export function explainMissingEvidence(
   const { hasCalls, hasRequests, hasReachedAction, hasAnswers } = findEvidence(record);
   if (!hasCalls && !hasRequests && isEmpty(record)) return explainEmptyRecord(record);
   const lacksToken = hasCalls && Boolean(record.calls?.foundNoToken);
+  const lacksSession = hasCalls && record.tokenUse?.includes('session') === false;
   if (expectsCalls && !hasCalls) return 'PKCS #11 calls were expected, but the program made none.';
   // a TLS library may load a watched module by itself, but Keyspan's is loaded on purpose
   const needsToken = expectsCalls === true || record.library === undefined;
   if (lacksToken && needsToken && !expectsRequests) return NO_TOKEN;
+  if (hasUnusedToken(record)) return UNUSED_TOKEN;
+  if (lacksSession && expectsCalls) return NO_SESSION;
 
   if (hasAnswers) return undefined;
   if (hasReachedAction && expectErrors) return undefined;
-  if (hasCalls && !expectsRequests) return lacksToken ? NO_TOKEN : undefined;
+  if (hasCalls && !expectsRequests) {
+    if (lacksToken) return NO_TOKEN;
+    return lacksSession ? NO_SESSION : undefined;
+  }
 
   if (hasReachedAction) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
   if (hasRequests)
     return `${ALL_FAILED} Each had missing or invalid credentials, or an unknown action.`;
   return 'Only set-up commands were seen, so the program was not checked.';
+}
+
+/** The program for which the token was meant has then probably run unseen. */
+export const hasUnusedToken = ({ tokenUse = [] }: RunRecord): boolean =>
+  tokenUse.includes('softhsm-prepared') && !tokenUse.includes('softhsm-used');
+
+/** A client without a known key gets nothing judged, whatever other clients have shown. */
+export function explainUnknownKeys(
+  { requests: { failures = [] } }: RunRecord,
+  { expectErrors }: Pick<Expectations, 'expectErrors'>,
+): string | undefined {
+  // a full list no longer names the error
+  const isRefused = failures.some(
+    ({ caller, error }) => caller === UNKNOWN_CALLER && (lacksKnownKey(error) || error === OTHERS),
+  );
+  if (!isRefused || expectErrors) return undefined;
+  return (
+    'Some AWS requests were unsigned or had an unknown access key, so they were not checked. ' +
+    'If that is intended, add --expect-errors.'
+  );
 }
 
 const isEmpty = ({ calls, callCount, requests }: RunRecord): boolean =>

@@ -28,7 +28,16 @@ const GROWTH_BYTES = 1 << 20;
 const checksum = (json: string): string =>
   createHash('sha256').update(json).digest('hex').slice(0, 16);
 
-function formatLine(entry: Partial<OwnRecord>): string {
+/** In real time. The files of 0.15.0 and earlier have no times, and get 0 for both. */
+interface RecordTimes {
+  readonly beganAtMs: number;
+  /** when `record` last changed */
+  readonly changedAtMs: number;
+}
+
+export type SavedRecord = OwnRecord & RecordTimes;
+
+function formatLine(entry: Partial<SavedRecord>): string {
   const json = JSON.stringify({ version: VERSION, ...entry });
   return `${checksum(json)} ${json}\n`;
 }
@@ -60,6 +69,8 @@ export class RecordFile {
   /** stays open, so that a change of the file's permissions does not matter */
   #fd = -1;
   #lastRecord = '';
+  #beganAtMs = 0;
+  #changedAtMs = 0;
   #roomBytes = 0;
   /** set while the file is empty after an error */
   #retryAt: Deadline | undefined;
@@ -72,6 +83,7 @@ export class RecordFile {
 
   /** @throws KeyspanError KeyspanConfig */
   begin(): void {
+    this.#beganAtMs = Date.now();
     try {
       this.#replace();
     } catch (cause) {
@@ -80,9 +92,9 @@ export class RecordFile {
   }
 
   update(record: RunRecord): void {
-    const text = formatLine({ record });
-    if (text !== this.#lastRecord || this.#retryAt !== undefined) this.#append(text);
-    this.#lastRecord = text;
+    const isChanged = this.#noteChange(record);
+    if (isChanged || this.#retryAt !== undefined)
+      this.#append(formatLine({ record, changedAtMs: this.#changedAtMs }));
   }
 
   /** The last update, which does not wait for the time to try again. */
@@ -93,6 +105,15 @@ export class RecordFile {
 
   addPermissions(permissions: OwnRecord['permissions']): void {
     this.#append(formatLine({ permissions }));
+  }
+
+  /** @returns whether the record differs from the last one */
+  #noteChange(record: RunRecord): boolean {
+    const json = JSON.stringify(record);
+    if (json === this.#lastRecord) return false;
+    this.#lastRecord = json;
+    this.#changedAtMs = Date.now();
+    return true;
   }
 
   #append(text: string): void {
@@ -123,7 +144,10 @@ export class RecordFile {
   }
 
   #replace(): void {
-    const text = formatLine(this.#source.read());
+    const content = this.#source.read();
+    this.#noteChange(content.record);
+    const times = { beganAtMs: this.#beganAtMs, changedAtMs: this.#changedAtMs };
+    const text = formatLine({ ...content, ...times });
     createReadableFolder(this.#folder);
     replaceAtomically(this.#path, text, { mode: 0o644, ignoresUmask: true });
     const fd = openSync(this.#path, 'a');
@@ -140,7 +164,7 @@ export class RecordFile {
 }
 
 /** @throws KeyspanError KeyspanFileFormat; FileError */
-export function readRecordFile(path: string): OwnRecord {
+export function readRecordFile(path: string): SavedRecord {
   const refuse = (why: string): never => {
     throw new KeyspanError('KeyspanFileFormat', line`${path} ${why}.`);
   };
@@ -152,13 +176,14 @@ export function readRecordFile(path: string): OwnRecord {
   const entries = lines.slice(0, -1).map((text) => {
     const json = text.slice(text.indexOf(' ') + 1);
     if (text !== `${checksum(json)} ${json}`) refuse('is damaged');
-    const entry = JSON.parse(json) as Partial<OwnRecord> & { readonly version: unknown };
+    const entry = JSON.parse(json) as Partial<SavedRecord> & { readonly version: unknown };
     return entry.version === VERSION ? entry : refuse('was written by a newer version of Keyspan');
   });
-  const record = entries.findLast((entry) => entry.record)?.record;
+  const { record, changedAtMs = 0 } = entries.findLast((entry) => entry.record) ?? {};
   if (!record || !entries[0]?.record || !entries[0].permissions)
     return refuse('is incomplete. Its disk may have been full');
-  return { record, permissions: joinPermissions(entries.flatMap((one) => one.permissions ?? [])) };
+  const permissions = joinPermissions(entries.flatMap((one) => one.permissions ?? []));
+  return { record, permissions, beganAtMs: entries[0].beganAtMs ?? 0, changedAtMs };
 }
 
 export const joinPermissions = (

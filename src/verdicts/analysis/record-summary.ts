@@ -1,7 +1,12 @@
 // What `keyspan report` and its `--policy` say about a record, for the console. Pure.
 import type { OwnRecord, RecordSummary } from '../../protocol/keyspan/record.js';
 import { listCoverage } from './coverage.js';
-import { explainMissingEvidence, findEvidence, formatFailures } from './evidence.js';
+import {
+  explainMissingEvidence,
+  explainUnknownKeys,
+  findEvidence,
+  formatFailures,
+} from './evidence.js';
 import { describeFatalGaps, describeGap, joinWaits } from './record-text.js';
 import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from './used-policies.js';
 
@@ -22,7 +27,10 @@ export function summarize({ record, permissions }: OwnRecord): RecordSummary {
     gaps: joinWaits(record.gaps).map(describeGap),
     failures: formatFailures(requests),
     hasSeen: hasCalls || hasRequests,
-    obstacle: describeFatalGaps(record) ?? explainMissingEvidence(record, {}),
+    obstacle:
+      describeFatalGaps(record) ??
+      explainMissingEvidence(record, {}) ??
+      explainUnknownKeys(record, {}),
     coverage: calls ? listCoverage({ ...calls, ...requests, running }) : [],
     isTruncated: permissions.isTruncated,
     policies: describePolicies(permissions),

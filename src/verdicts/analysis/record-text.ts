@@ -19,8 +19,14 @@ const FATAL: readonly Gap['kind'][] = [
   'lost-run',
   'ignored-option',
   'unlisted-callers',
+  'unscaled-wait',
+  'other-machine',
+  'idle-installation',
 ];
-export const isFatal = ({ kind }: Gap): boolean => FATAL.includes(kind);
+
+/** An installation without `--record-calls` has that gap even if it has served no call. */
+export const isFatal = ({ kind, count: times }: Gap): boolean =>
+  kind === 'unrecorded-calls' ? times > 0 : FATAL.includes(kind);
 
 export function describeGap({ kind, subject, caller = '', count: times }: Gap): string {
   switch (kind) {
@@ -57,11 +63,20 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     case 'other-library':
       return line`The usual library's calls, in an inner run that watched ${subject} instead.`;
     case 'unrecorded-calls': {
-      const seen = times > 0 ? `, of which at least ${times} were made` : '';
-      return `PKCS #11 calls${seen}. To record them, start Keyspan with --record-calls.`;
+      const calls =
+        times > 0 ? `At least ${count(times, 'PKCS #11 call')} went unrecorded` : 'PKCS #11 calls';
+      return `${calls}. To record them, start Keyspan with --record-calls.`;
     }
     case 'other-machine':
-      return line`The clients of the machine ${subject}, which keeps a record of its own.`;
+      return (
+        line`The machine ${subject} keeps a record of its own. ` +
+        'Start all machines with one folder for --reports, and give the report that folder.'
+      );
+    case 'idle-installation':
+      return (
+        line`The newest record, ${subject}, saw no application, and the others are from before it. ` +
+        'If that is intended, delete that file.'
+      );
     case 'earlier-start':
       return 'What happened before Keyspan was restarted. To keep that, start it with --reports.';
     case 'unlisted-denials':
@@ -71,7 +86,10 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
     case 'unlisted-callers':
       return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':
-      return line`Add --require-waits to see whether it waits for AWS's slow steps: ${subject}.`;
+      return (
+        line`These steps are slow on AWS, but ended at once, which hides a missing wait: ${subject}. ` +
+        'Start that installation with --require-waits, or judge with --no-require-waits.'
+      );
     case 'early-fields':
       return line`Whether it reads ${subject}, which AWS may omit. Use DescribeClusters instead.`;
     case 'unreviewed-cluster':
@@ -81,7 +99,7 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
 
 /** Says why no verdict on this record can be a pass, if that is so. */
 export const describeFatalGaps = ({ gaps }: Pick<RunRecord, 'gaps'>): string | undefined =>
-  gaps.filter(isFatal).map(describeGap).join(' ') || undefined;
+  joinWaits(gaps.filter(isFatal)).map(describeGap).join(' ') || undefined;
 
 const describeDenial = ({ action, caller, resource, reason, count: times }: Denial): string =>
   line`${action} for ${shortenArn(caller)}${resource ? ` on ${resource}` : ''} ` +
@@ -110,7 +128,8 @@ export const listRemarks = ({
     { title: 'Denied by a policy', lines: denials.map(describeDenial) },
     {
       title: 'Not judged',
-      lines: joinWaits(gaps.filter((gap) => !isFatal(gap)))
+      lines: gaps
+        .filter((gap) => !isFatal(gap))
         .concat(reminders)
         .map(describeGap),
     },

@@ -2,7 +2,6 @@
 import { readVariable } from '../../core/processes/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import type { ExitStatus } from '../../installation/child.js';
-import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../runner/leftover-files.js';
@@ -15,7 +14,8 @@ import { toReport, type WholeReport } from './report.js';
 import { hasFailingWaste, isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
 
 export interface CheckPlan {
-  readonly target: CheckTarget;
+  /** whether the rules of FIPS mode apply; by default they do, unless the setting is false */
+  readonly fips?: boolean | undefined;
   /** whether findings change the exit code */
   readonly fails: boolean;
   /** the files for the report in JSON and in JUnit's XML */
@@ -35,13 +35,21 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
   clearReports(plan, listRunInputs(run));
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { expectErrors, failOnWaste } = plan;
-  const checked = { ...run, settings: { ...run.settings, isChecked: true } };
-  return await runOnce(checked, {
-    request: { check: plan.target, programs: plan.programs },
-    expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
-    conclude: (finished, expectsCalls) =>
-      conclude(finished, plan, { baseline, expectsCalls, expectErrors, failOnWaste }),
-  });
+  const waitsByDefault = run.settings.requireWaits !== false;
+  const settings = { ...run.settings, isChecked: true, waitsByDefault };
+  return await runOnce(
+    { ...run, settings },
+    {
+      planRecord: ({ fips, requireWaits }) => ({
+        check: (plan.fips ?? fips) === false ? 'cloudhsm' : 'cloudhsm-fips',
+        requiresWaits: requireWaits !== false,
+        programs: plan.programs,
+      }),
+      expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
+      conclude: (finished, expectsCalls) =>
+        conclude(finished, plan, { baseline, expectsCalls, expectErrors, failOnWaste }),
+    },
+  );
 }
 
 /** @returns how the run ends; the command's own failure takes precedence over the check's */

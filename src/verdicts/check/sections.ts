@@ -1,4 +1,5 @@
 // The parts of a check's report that follow its failing findings.
+import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { listRemarks, type Remark } from '../analysis/record-text.js';
 import { countSubject, describeGroup, joinSubjects, type GroupText } from './group-text.js';
@@ -26,10 +27,15 @@ const UNKNOWN_TESTS = [
     'With Jest or node:test, call beginTest of keyspan/testing in a hook.',
 ];
 const SUGGESTION = "Only if a name is random, add this to the baseline's similar finding";
+const OTHER_MODE: Remark = {
+  title: 'If your cluster on AWS is not in FIPS mode',
+  lines: ['Give keyspan check the option --no-fips, or give Keyspan the setting fips: false.'],
+};
 
 /** Lists what a reader must know, although it changes no exit code. */
 export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Remark[] => [
   ...(lines.length > 0 ? [{ title: SUGGESTION, lines }] : []),
+  ...(record.fresh.some(({ rule }) => rule in FIPS_RULES) ? [OTHER_MODE] : []),
   ...listRemarks(record),
 ];
 

@@ -2,7 +2,11 @@
 import { LIMITS } from '../../core/limits.js';
 import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
 import { count, describeFatalGaps, describeSilent } from '../analysis/record-text.js';
-import { explainMissingEvidence, type Expectations } from '../analysis/evidence.js';
+import {
+  explainMissingEvidence,
+  explainUnknownKeys,
+  type Expectations,
+} from '../analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import { findEntry, suggestPatterns, type Baseline } from './baseline.js';
@@ -21,7 +25,7 @@ export interface Verdict extends Omit<WholeReport, 'findings' | 'waste'> {
   readonly hasBaseline: boolean;
   /** see `suggestPatterns` */
   readonly suggestions: readonly string[];
-  /** see `explainMissingEvidence` */
+  /** see `explainMissingEvidence` and `explainUnknownKeys` */
   readonly missingEvidence: string | undefined;
 }
 
@@ -46,7 +50,8 @@ export function judgeRecord(record: RunRecord, demands: Demands): Verdict {
     freshWaste: waste.filter((note) => !acceptedWaste.includes(note)),
     acceptedWaste,
     failOnWaste,
-    missingEvidence: explainMissingEvidence(record, expected),
+    missingEvidence:
+      explainMissingEvidence(record, expected) ?? explainUnknownKeys(record, expected),
     hasBaseline: baseline !== undefined,
     suggestions: baseline ? suggestPatterns(baseline, { fresh, accepted }) : [],
   };

@@ -3,7 +3,12 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
-import { explainMissingEvidence, formatFailures, type Expectations } from '../analysis/evidence.js';
+import {
+  explainMissingEvidence,
+  explainUnknownKeys,
+  formatFailures,
+  type Expectations,
+} from '../analysis/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { describeAwsRefusals } from '../../installation/aws-refusals.js';
@@ -80,7 +85,9 @@ export class RecordedRuns {
   #explainIdleRun(record: RunRecord): string | undefined {
     // to this verdict, a denial is an answer. Later runs are judged by how they differ
     const expectErrors = this.#expectErrors ?? (record.denials.length > 0 || this.#count > 1);
-    const missing = explainMissingEvidence(record, { expectsRequests: true, expectErrors });
+    const missing =
+      explainMissingEvidence(record, { expectsRequests: true, expectErrors }) ??
+      explainUnknownKeys(record, { expectErrors: this.#expectErrors });
     return missing && [missing, ...formatFailures(record.requests)].join('\n');
   }
 }

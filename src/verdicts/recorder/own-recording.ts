@@ -2,8 +2,15 @@ import type { CallWatcher } from '../../audit/events.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
-import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
-import type { Gap, OwnRecord, RecordSummary, RunRecord } from '../../protocol/keyspan/record.js';
+import type { FinishedCall } from '../../pkcs11/trace/tracer.js';
+import type { CheckReport, CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
+import {
+  OWN_PROGRAM,
+  type Gap,
+  type OwnRecord,
+  type RecordSummary,
+  type RunRecord,
+} from '../../protocol/keyspan/record.js';
 import { RecordFile } from '../analysis/record-file.js';
 import type { PermissionLog } from './permissions/permission-log.js';
 import { Recording, type RecordingParts } from './recording.js';
@@ -12,6 +19,8 @@ export interface OwnRecordingParts extends RecordingParts {
   readonly config: RecordingParts['config'] & {
     readonly reports?: string | undefined;
     readonly recordCalls: boolean;
+    readonly fips?: boolean | undefined;
+    readonly requireWaitsGiven: boolean;
   };
   readonly isRestarted: boolean;
   /** those of all callers */
@@ -22,9 +31,8 @@ export interface OwnRecordingParts extends RecordingParts {
   readonly announce: (text: string) => void;
 }
 
-const NO_CALLS: CheckReport = {
+const NO_CALLS: Omit<CheckReport, 'target'> = {
   version: 1,
-  target: 'cloudhsm',
   calls: 0,
   findings: [],
   notes: [],
@@ -52,6 +60,8 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
   #file: RecordFile | undefined;
   #stops: (() => unknown)[] = [];
   #publishedSize = 0;
+  /** the PKCS #11 calls of programs, without `--record-calls` */
+  #unrecordedCalls = 0;
   /** whether an earlier daemon has served this home, and nobody has asked for a new record since */
   #hasPredecessor: boolean;
   #restarting: Promise<unknown> = Promise.resolve();
@@ -115,16 +125,25 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
 
   async #restart(): Promise<void> {
     const { config, events, tracer, permissions, announce, ending } = this.#parts;
-    const plan = { id: 'own', check: config.recordCalls ? ('cloudhsm' as const) : undefined };
+    const plan = {
+      id: 'own',
+      check: this.#target,
+      skipsCalls: !config.recordCalls,
+      requiresWaits: !config.requireWaitsGiven,
+    };
     const recording = await Recording.start(plan, this.#parts);
     const stopping = this.#stop();
     if (this.#recording) this.#hasPredecessor = false;
     this.#recording = recording;
     this.#publishedSize = 0;
+    this.#unrecordedCalls = 0;
     this.#announced.clear();
     permissions.clear();
-    this.#stops = [() => recording.stop(), events.watchCalls(this)];
-    if (config.recordCalls) this.#stops.push(tracer.listen(() => this.#publishNews()));
+    this.#stops = [
+      () => recording.stop(),
+      events.watchCalls(this),
+      tracer.overhear((call) => this.#noteCall(call)),
+    ];
     if (config.recordCalls || config.reports !== undefined) {
       // for the counts, and for the calls that are judged later
       const timer = setInterval(() => this.#publish(), LIMITS.record_refresh_ms).unref();
@@ -142,16 +161,27 @@ export class OwnRecording implements CallWatcher, AsyncDisposable {
     await Promise.all(this.#stops.splice(0).map(async (stop) => await stop()));
   }
 
+  get #target(): CheckTarget {
+    return this.#parts.config.fips === false ? 'cloudhsm' : 'cloudhsm-fips';
+  }
+
   get #record(): RunRecord {
     const record = this.#recording?.content;
     if (!record) throw new KeyspanError('KeyspanRefused', 'This daemon keeps no record yet.');
     if (record.calls) return record;
-    const gap = { kind: 'unrecorded-calls', subject: '', count: record.callCount } as const;
-    return { ...record, calls: NO_CALLS, gaps: [...record.gaps, gap] };
+    const gap = { kind: 'unrecorded-calls', subject: '', count: this.#unrecordedCalls } as const;
+    return { ...record, calls: { ...NO_CALLS, target: this.#target }, gaps: [...record.gaps, gap] };
   }
 
   get #content(): OwnRecord {
     return { record: this.#record, permissions: this.#parts.permissions.used };
+  }
+
+  #noteCall({ application }: FinishedCall): void {
+    if (this.#parts.config.recordCalls) return this.#publishNews();
+    if (application.program?.program === OWN_PROGRAM) return;
+    this.#unrecordedCalls += 1;
+    if (this.#unrecordedCalls === 1) this.#publish();
   }
 
   #publishNews(): void {

@@ -17,6 +17,7 @@ import { RequestLog } from './request-log.js';
 import { RoleRun } from './permissions/role-run.js';
 import type { Roles } from './permissions/roles.js';
 import { openSocketLookup } from './socket-inode.js';
+import { TokenUseLog } from './token-use.js';
 import type { WasteList } from './waste/waste-list.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
 
@@ -50,13 +51,19 @@ const loadOptionalCode = async () => ({
 });
 type OptionalCode = Awaited<ReturnType<typeof loadOptionalCode>>;
 
+export interface RecordingPlan extends RecordPlan {
+  /** applies `check` only to the requests of HSM users, so that PKCS #11 calls stay quick */
+  readonly skipsCalls?: boolean;
+}
+
 /** One record while it is being written. */
 export class Recording {
-  readonly #plan: RecordPlan;
+  readonly #plan: RecordingPlan;
   readonly #parts: RecordingParts;
   readonly #programs: ProgramFilter | undefined;
   readonly #requests: RequestLog;
   readonly #check: CloudHsmCheck | undefined;
+  readonly #tokenUse: TokenUseLog | undefined;
   readonly #waste: WasteList | undefined;
   readonly #drill: DrillRun | undefined;
   readonly #before: Pick<Tracer, 'total' | 'unseen' | 'unanswered'>;
@@ -66,7 +73,7 @@ export class Recording {
   readonly #noRole = new RoleRun({ arn: '', caller: undefined, permissions: undefined });
   #role: RoleRun | undefined;
 
-  private constructor(plan: RecordPlan, parts: RecordingParts, code: OptionalCode | undefined) {
+  private constructor(plan: RecordingPlan, parts: RecordingParts, code: OptionalCode | undefined) {
     const { events, tests, tracer } = parts;
     this.#plan = plan;
     this.#parts = parts;
@@ -78,12 +85,14 @@ export class Recording {
     if (plan.role) this.#stops.push(events.watchCalls(this.#noRole));
     for (const event of [...events.seedBreaches.values()].flat()) this.#requests.noteBreach(event);
     this.#check = code && this.#startCheck(code);
+    this.#tokenUse = this.#check && this.#startTokenUse();
     this.#waste = code && this.#startWaste(code);
     this.#drill = code && this.#startDrill(code);
   }
 
-  static async start(plan: RecordPlan, parts: RecordingParts): Promise<Recording> {
-    const code = plan.check || plan.drill ? await loadOptionalCode() : undefined;
+  static async start(plan: RecordingPlan, parts: RecordingParts): Promise<Recording> {
+    const checksCalls = plan.check !== undefined && !plan.skipsCalls;
+    const code = checksCalls || plan.drill ? await loadOptionalCode() : undefined;
     if (plan.programs || plan.drill) await openSocketLookup();
     // otherwise the record would get earlier calls
     await parts.tracer.settle();
@@ -92,7 +101,8 @@ export class Recording {
 
   /** grows whenever the record gains more than a count */
   get size(): number {
-    return this.#requests.size + (this.#check?.size ?? 0) + (this.#waste?.size ?? 0);
+    const ofCalls = (this.#check?.size ?? 0) + (this.#tokenUse?.size ?? 0);
+    return this.#requests.size + ofCalls + (this.#waste?.size ?? 0);
   }
 
   /** the ARN of its role or user, after `startRole` */
@@ -125,6 +135,7 @@ export class Recording {
       library: config.module ?? (config.softhsm ? 'SoftHSM2' : undefined),
       callCount: tracer.total - this.#before.total,
       calls: this.#check?.report,
+      tokenUse: this.#tokenUse?.content,
       waste: this.#waste?.report,
       requests: this.#requests.report,
       callersOfFindings: this.#requests.callersOfFindings,
@@ -145,8 +156,8 @@ export class Recording {
   }
 
   #startCheck(code: OptionalCode): CloudHsmCheck | undefined {
-    const { check: target, folder } = this.#plan;
-    if (!target) return undefined;
+    const { check: target, folder, skipsCalls } = this.#plan;
+    if (!target || skipsCalls) return undefined;
     const { tests, isFips } = this.#parts;
     const journal = folder === undefined ? undefined : new code.KeyJournal(join(folder, 'keys'));
     const check = new code.CloudHsmCheck(isFips() ? 'cloudhsm-fips' : target, tests, journal);
@@ -154,8 +165,16 @@ export class Recording {
     return check;
   }
 
+  /** It also sees the programs that `--program` leaves out, because they prepare the tokens. */
+  #startTokenUse(): TokenUseLog {
+    const log = new TokenUseLog(this.#plan.programs);
+    this.#stops.push(this.#parts.tracer.listen((call) => log.noteCall(call)));
+    this.#listen((call) => log.noteSelectedCall(call));
+    return log;
+  }
+
   #startWaste(code: OptionalCode): WasteList | undefined {
-    if (!this.#plan.check) return undefined;
+    if (!this.#check) return undefined;
     const { events, tests } = this.#parts;
     const list = new code.WasteList();
     const calls = new code.CallWaste(list, tests);
@@ -207,6 +226,7 @@ export class Recording {
 
   #listGaps(record: RunRecord): Gap[] {
     const { tracer, config } = this.#parts;
+    const { slowSteps } = this.#requests;
     const isUsed = findEvidence(record).hasCalls || this.#requests.hasProgramRequests;
     const isUnreached = this.#plan.drill !== undefined && !this.#drill && isUsed;
     const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
@@ -219,7 +239,8 @@ export class Recording {
       { kind: 'unlisted-notes', subject: '', count: notes },
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
-      ...(this.#plan.check ? listRunbookGaps(this.#requests.slowSteps, config) : []),
+      ...(this.#plan.requiresWaits ? listUnscaledWaits(slowSteps, config) : []),
+      ...(this.#check ? listRunbookGaps(slowSteps, config) : []),
     ];
   }
 }
@@ -231,15 +252,21 @@ const EARLY_FIELDS = {
 };
 
 /** Keyspan does not guess whether a script has waited: only steps that take time show that. */
+function listUnscaledWaits(
+  steps: ReadonlyMap<string, number>,
+  config: RecordingParts['config'],
+): Gap[] {
+  if (getTimeScale(config) > 0) return [];
+  return [...steps].map(([subject, count]) => ({ kind: 'unscaled-wait', subject, count }));
+}
+
 function listRunbookGaps(
   steps: ReadonlyMap<string, number>,
   config: RecordingParts['config'],
 ): Gap[] {
-  const waits = getTimeScale(config) > 0 ? [] : [...steps];
   const fields = config.requireWaits ? Object.entries(EARLY_FIELDS) : [];
   const count = steps.get('cloudhsm:InitializeCluster') ?? 0;
   return [
-    ...waits.map(([subject, times]): Gap => ({ kind: 'unscaled-wait', subject, count: times })),
     ...fields.map(([action, subject]): Gap => ({
       kind: 'early-fields',
       subject,

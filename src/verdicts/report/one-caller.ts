@@ -19,6 +19,9 @@ export function isCaller(arn: string, who: string): boolean {
   return name === toName(who) && toAccount(arn) === toAccount(who);
 }
 
+const forgetCalls = (gap: Gap): Gap =>
+  gap.kind === 'unrecorded-calls' ? { ...gap, count: 0 } : gap;
+
 /** Keeps the AWS requests of one caller. PKCS #11 calls have no such caller. */
 export function selectCaller(record: RunRecord, who: string): RunRecord {
   const { requests, callersOfFindings, denials } = record;
@@ -36,6 +39,7 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
   return {
     ...record,
     calls: record.calls && { ...record.calls, ...none, functions: {} },
+    tokenUse: undefined,
     // a habit belongs to a process, which may act as several callers
     waste: undefined,
     requests: {
@@ -49,7 +53,7 @@ export function selectCaller(record: RunRecord, who: string): RunRecord {
       findings: requests.findings.filter(isOwn),
       notes: requests.notes.filter(isOwn),
     },
-    gaps: [...record.gaps, ...gaps],
+    gaps: [...record.gaps.map(forgetCalls), ...gaps],
     denials: denials.filter(({ caller }) => isCaller(caller, who)),
   };
 }

@@ -1,14 +1,9 @@
 // `keyspan report`: the verdicts on installations that no command has wrapped.
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { shortenArn } from '../../core/arn.js';
-import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
-import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
-import { findEvidence } from '../analysis/evidence.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { keepPatterns, readBaseline } from '../check/baseline.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
@@ -18,12 +13,12 @@ import { toReport } from '../check/report.js';
 import { formatSummary } from '../check/summary-text.js';
 import { isClean, judgeRecord, type Verdict } from '../check/verdict.js';
 import { section } from '../analysis/policy-remarks.js';
-import { mergeRecords } from '../runner/merge-records.js';
 import { refuse } from '../runner/plan.js';
-import { formatRemark, listRemarks } from '../analysis/record-text.js';
+import { describeFatalGaps, formatRemark, listRemarks } from '../analysis/record-text.js';
 import { clearReports } from '../runner/report-file.js';
 import { isCaller, selectCaller } from './one-caller.js';
-import { joinPermissions, readRecordFile, RECORD_SUFFIX } from '../analysis/record-file.js';
+import { readFolder } from './record-folder.js';
+import { RECORD_SUFFIX } from '../analysis/record-file.js';
 import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from '../analysis/used-policies.js';
 
 export interface ReportPlan extends Pick<
@@ -34,6 +29,8 @@ export interface ReportPlan extends Pick<
   readonly source: string | Home;
   readonly as?: string | undefined;
   readonly json?: boolean | undefined;
+  /** false accepts slow steps that have ended at once */
+  readonly requireWaits?: boolean | undefined;
 }
 
 const TRUNCATED =
@@ -46,7 +43,10 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   const records = [plan.report, plan.junit].filter((path) => path?.endsWith(RECORD_SUFFIX));
   clearReports(plan, records);
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
-  const { record } = await readRecords(plan);
+  const { record: whole } = await readRecords(plan);
+  const isJudged = ({ kind }: Gap): boolean =>
+    kind !== 'unscaled-wait' || plan.requireWaits !== false;
+  const record = { ...whole, gaps: whole.gaps.filter(isJudged) };
   const report = keepPatterns(toReport(record, plan), baseline);
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
   const { expectErrors, failOnWaste } = plan;
@@ -65,6 +65,9 @@ function printVerdict(verdict: Verdict, { all }: ReportPlan): void {
   print(isWhole ? text : `${text}\nAdd --all to see the whole report.`);
 }
 
+const hidesRequests = ({ kind }: Gap): boolean =>
+  kind === 'other-machine' || kind === 'idle-installation';
+
 /** @returns the exit code */
 export async function reportPolicy(plan: ReportPlan): Promise<number> {
   const { record, permissions } = await readRecords(plan);
@@ -77,6 +80,11 @@ export async function reportPolicy(plan: ReportPlan): Promise<number> {
     denials: record.denials,
     gaps: record.gaps.filter(({ kind }) => kind !== 'unrecorded-calls'),
   }).flatMap(formatRemark);
+  const unseen = describeFatalGaps({ gaps: record.gaps.filter(hidesRequests) });
+  if (unseen) {
+    note(`There is no policy, because it could lack permissions. ${unseen}`);
+    return EXIT.failed;
+  }
   if (!first || permissions.isTruncated) {
     const who = as === undefined ? 'application' : line`caller named ${as}`;
     const why = first ? TRUNCATED : `There is no policy, because no ${who} has used a permission.`;
@@ -117,29 +125,4 @@ async function readInstallation(home: Home): Promise<OwnRecord> {
   const others = machines.filter(({ name }) => name !== machine);
   const gaps = others.map(({ name }): Gap => ({ kind: 'other-machine', subject: name, count: 1 }));
   return { record: { ...record, gaps: [...record.gaps, ...gaps] }, permissions };
-}
-
-/** CI systems put the files of each job in a folder of their own. */
-function readFolder(folder: string): OwnRecord {
-  const paths = withFile(folder, 'read', () =>
-    statSync(folder).isDirectory()
-      ? readdirSync(folder, { recursive: true, encoding: 'utf8' })
-          .filter((name) => name.endsWith(RECORD_SUFFIX))
-          .map((name) => join(folder, name))
-      : [folder],
-  );
-  const [first, ...others] = paths.sort().map(readRecordFile);
-  if (!first) {
-    const message = line`${folder} has no record. Mount it at /reports, or give it to --reports.`;
-    throw new KeyspanError('KeyspanRefused', message);
-  }
-  const idle = [first, ...others].filter(
-    ({ record }) => record.callCount === 0 && !findEvidence(record).hasRequests,
-  );
-  if (others.length > 0)
-    note(`Read ${others.length + 1} records, of which ${idle.length} saw no application.`);
-  return {
-    record: mergeRecords([first.record, ...others.map(({ record }) => record)]),
-    permissions: joinPermissions([first, ...others].map(({ permissions }) => permissions)),
-  };
 }

@@ -5,7 +5,7 @@ import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import { line } from '../../core/text/printable-text.js';
 import { referToTroubleshooting } from '../../core/troubleshooting.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
-import { findEvidence } from '../analysis/evidence.js';
+import { findEvidence, hasUnusedToken } from '../analysis/evidence.js';
 import { explainDirectory } from '../../protocol/p11/watch.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { CAN_WATCH } from '../../native-files/watch-support.js';
@@ -38,6 +38,8 @@ const ONLY_CLI = '  - it runs only cloudhsm-cli, which is not enough for a verdi
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan.';
 const FAILED_EARLY = 'The command failed before any PKCS #11 call reached Keyspan.';
 const ONLY_TOOLS = 'Only set-up tools made PKCS #11 calls.';
+const ONLY_TOOLS_USED_SOFTHSM = "Only set-up tools used SoftHSM2's tokens.";
+const NEEDS_NO_TOKEN = '  - it does not need SoftHSM2. Add --no-softhsm.';
 const SKIPPED = 'The command may have skipped its tests, or';
 const WATCH_IT = 'If that is SoftHSM2, add --softhsm. For any other library, add --module PATH.';
 const NOT_LOADED = `  - it loads another module than $KEYSPAN_PKCS11_MODULE.
@@ -94,6 +96,13 @@ function explainEarlyFailure({ clientPrefix }: Installation): string {
   ].join('\n');
 }
 
+const explainUnusedToken = (installation: Installation): string =>
+  [
+    `${ONLY_TOOLS_USED_SOFTHSM} ${SKIPPED}:`,
+    ...(installation.isRedirecting ? [NEEDS_NO_TOKEN] : []),
+    listCausesOfSilence(installation),
+  ].join('\n');
+
 function explainUnusedClient({ clientPrefix }: Installation): string {
   const causes = listClientCauses(clientPrefix);
   if (causes.length === 0) return FAILED_EARLY;
@@ -123,7 +132,9 @@ export async function adviseOnCalls(
   const usesOnlyAws = !options.expectsCalls && hasRequests;
   const missesCalls = expectsCalls && (total === 0 || isOnlySetUp) && !usesOnlyAws;
   const missesClient = options.isOnlyForClient && ended.code !== 0 && total === 0 && !usesOnlyAws;
-  if (missesClient && !isInterrupted) {
+  if (record && hasUnusedToken(record) && ended.code === 0) {
+    note(explainUnusedToken(installation));
+  } else if (missesClient && !isInterrupted) {
     note(explainUnusedClient(installation));
   } else if (missesCalls && problems.length === 0 && !isInterrupted) {
     if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);

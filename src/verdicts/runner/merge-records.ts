@@ -51,6 +51,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
     ...all[0],
     callCount: sum(all.map((one) => one.callCount)),
     calls: mergeField(all, (one) => one.calls, mergeCalls),
+    tokenUse: mergeTokenUse(all),
     waste: mergeWaste(all),
     requests: mergeRequests(all.map((one) => one.requests)),
     callersOfFindings: mergeLists(all.map((one) => one.callersOfFindings)),
@@ -84,15 +85,22 @@ function mergeFindings<F extends AnyFinding>(
 
 const mergeCalls = (all: Parts<CheckReport>): CheckReport => ({
   ...all[0],
+  target: all.every(({ target }) => target === 'cloudhsm-fips') ? 'cloudhsm-fips' : 'cloudhsm',
   calls: sum(all.map((one) => one.calls)),
   ...mergeFindings(all),
   programs: sumCounts(all.map((one) => one.programs)),
   functions: sumCounts(all.map(({ functions = {} }) => functions)),
   mechanisms: sumCounts(all.map((one) => one.mechanisms)),
   unchecked: sumCounts(all.map((one) => ({ ...one.unchecked }))) as Counts & Unchecked,
-  foundNoToken: mergeFlag(all, 'foundNoToken'),
-  onlyFipsClusters: mergeFlag(all, 'onlyFipsClusters'),
+  foundNoToken: hasFoundNoToken(all) || undefined,
 });
+
+/** The use is unknown if a record has judged calls without noting it. */
+function mergeTokenUse(records: readonly RunRecord[]): RunRecord['tokenUse'] {
+  const isUnknown = records.some(({ calls, tokenUse }) => calls?.calls && !tokenUse);
+  const known = records.flatMap(({ tokenUse }) => (tokenUse ? [tokenUse] : []));
+  return isUnknown || known.length === 0 ? undefined : unite(known);
+}
 
 function mergeWaste(records: readonly RunRecord[]): WasteReport {
   const notes = keepWorst(records.flatMap(({ waste }) => waste?.notes ?? []));
@@ -103,13 +111,10 @@ function mergeWaste(records: readonly RunRecord[]): WasteReport {
   };
 }
 
-/** A flag holds if every installation that had calls has set it. */
-function mergeFlag(
-  all: readonly CheckReport[],
-  flag: 'foundNoToken' | 'onlyFipsClusters',
-): true | undefined {
+/** Only the installations that had calls count. */
+function hasFoundNoToken(all: readonly CheckReport[]): boolean {
   const used = all.filter(({ calls }) => calls > 0);
-  return used.length > 0 && used.every((report) => report[flag]) ? true : undefined;
+  return used.length > 0 && used.every((report) => report.foundNoToken);
 }
 
 function mergeRequests(all: readonly RequestReport[]): RequestReport {

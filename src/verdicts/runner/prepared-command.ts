@@ -7,7 +7,7 @@ import { findHome } from '../../home/find-home.js';
 import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
 import type { RunningInstallation } from '../../installation/joining.js';
 import { redirectVariables } from '../../native-files/redirect-variables.js';
-import { CAN_WATCH, findAuditHazard } from '../../native-files/watch-support.js';
+import { CAN_WATCH } from '../../native-files/watch-support.js';
 import type { InnerKind } from '../../installation/nested-runs/nesting-rule.js';
 import { planNesting } from '../../installation/nested-runs/nesting.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
@@ -74,14 +74,13 @@ async function canRedirect(): Promise<boolean> {
     return true;
   } catch (error) {
     if (!(error instanceof KeyspanError)) throw error;
-    // SoftHSM2 is usual on such a system, and the verdict would pass on the AWS requests alone
-    if (findAuditHazard()) {
+    // the verdict would pass on the AWS requests alone
+    if (CAN_WATCH) {
       const advice = 'If the command does not load SoftHSM2, add --no-softhsm.';
       const message = `The calls of programs that load SoftHSM2 would go unseen. ${error.message}`;
       throw new KeyspanError('KeyspanConfig', `${message}\n${advice}`);
     }
-    const why = CAN_WATCH ? error.message : 'Watching them needs Linux.';
-    note(`Warning: programs that load SoftHSM2 will not be seen. ${why}`);
+    note('Warning: programs that load SoftHSM2 will not be seen. Watching them needs Linux.');
     return false;
   }
 }

@@ -27,7 +27,9 @@ import { explainLostDaemon } from './lost-daemon.js';
 import { mergeGaps, mergeRecords } from './merge-records.js';
 import { findOriginalHome } from '../../home/find-home.js';
 
-export type RecordRequest = Partial<Pick<RecordPlan, 'programs' | 'check' | 'drill' | 'role'>>;
+export type RecordRequest = Partial<
+  Pick<RecordPlan, 'programs' | 'check' | 'requiresWaits' | 'drill' | 'role'>
+>;
 
 export type Recorded =
   | { readonly record: RunRecord; readonly loss?: undefined }

@@ -25,7 +25,8 @@ export interface FinishedRun extends AttachedRun {
 
 /** What turns a plain run into a check. */
 export interface Judge {
-  readonly request: RecordRequest;
+  /** @param settings from the options, the variables and the project's file */
+  readonly planRecord: (settings: RunPlan['settings']) => RecordRequest;
   /** whether something besides the options says that the command makes PKCS #11 calls */
   readonly expectsCalls: boolean;
   /** @returns how the run ends */
@@ -44,7 +45,7 @@ export async function runOnce(plan: RunPlan, judge?: Judge): Promise<ExitStatus>
 }
 
 async function runAndExplain(runner: Runner, judge: Judge | undefined): Promise<ExitStatus> {
-  const given = await runner.runAttached(judge?.request);
+  const given = await runner.runAttached(judge?.planRecord(runner.plan.settings));
   const run = runner.plan.as === undefined ? given : { ...given, ended: judgeRole(given) };
   const { installation, plan } = runner;
   // the surrounding command reports on all calls

@@ -131,7 +131,8 @@ test('a check fails a command with findings or without calls, but keeps its own 
     const options = ['--hsms', '1'];
     return (await directory.run([...options, '--', 'sh', '-c', script])).code;
   };
-  expect(await run('pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L')).toBe(0);
+  expect(await run('pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" --generate-random 4')).toBe(0);
+  expect(await run('pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L')).toBe(1);
   expect(await run('true')).toBe(1);
   expect(await run(`${hash}; true`)).toBe(1);
   expect(await run(`${hash}; exit 7`)).toBe(7);
@@ -157,7 +158,7 @@ test('a suite that sets up its token passes, and with a baseline only new findin
   const weak = `${hash}; ${tool} --pin 1234 --keypairgen --key-type EC:prime256v1 --private;
     head -c 20 /dev/zero | ${tool} --pin 1234 --sign -m ECDSA >/dev/null`;
   expect((await run(hash, '--baseline', report)).code).toBe(0);
-  const last = await run(weak, '--fips', '--baseline', report);
+  const last = await run(weak, '--baseline', report);
   expect(last.stderr).toMatch(/ECDSA with a hash of 160 bits[^]*Accepted by.*\n  CKM_MD5/);
   expect(last.code).toBe(1);
   const written = readFileSync(summary, 'utf8');

@@ -6,7 +6,8 @@ import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const SCRIPT = `pkcs11-tool --module ${findModuleLibrary()} --pin 1234 -k --key-type rsa:1024
-  softhsm2-util --show-slots; ${curlKms('ListKeys', '{}')}`;
+  softhsm2-util --init-token --free --label b --pin 1234 --so-pin 5678
+  ${curlKms('ListKeys', '{}')}`;
 
 async function check(...programs: string[]) {
   using directory = new RunDirectory('check');

@@ -127,7 +127,7 @@ test.each([
 
 test('a Go program without libc may be the command, and the program that it starts is watched', async () => {
   using directory = new RunDirectory('check');
-  const child = ['/usr/bin/env', 'pkcs11-tool', '--module', findModuleLibrary(), '--list-slots'];
+  const child = ['/usr/bin/env', 'pkcs11-tool', '--module', findModuleLibrary(), '-L', '-O'];
   const words = ['--hsms', '1', '--', join(folder, 'go-pie'), ...child];
   const { code, stdout } = await directory.run(words, env);
   expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringContaining('prepared') });

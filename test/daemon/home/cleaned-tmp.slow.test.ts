@@ -72,8 +72,9 @@ test('a check fails although the files have come back', MANY_STEPS, async (conte
     context,
     `export SOFTHSM2_CONF=$HOME/softhsm2.conf
     mkdir tokens; echo "directories.tokendir = $HOME/tokens" > $SOFTHSM2_CONF
+    softhsm2-util --init-token --free --label a --pin 1234 --so-pin 5678 >&2
     export -f eventually
-    call='pkcs11-tool --module $KEYSPAN_SOFTHSM_LIBRARY --list-slots > /dev/null'
+    call='pkcs11-tool --module $KEYSPAN_SOFTHSM_LIBRARY --list-objects > /dev/null'
     check() { keyspan check --softhsm --hsms 1 -- bash -ec "$1" >&2 && echo passed || echo failed; }
     check "$call"
     check "$call"'

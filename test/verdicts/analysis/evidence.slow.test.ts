@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import {
   allow,
   ENCRYPT,
@@ -58,10 +59,13 @@ const UNSIGNED = `curl -so /dev/null "$AWS_ENDPOINT_URL" -H 'X-Amz-Target: Trent
 
 test.each([
   { command: 'check --expect-errors', rest: 'true', exitCode: 1 },
-  { command: 'check', rest: ENCRYPT, exitCode: 0 },
+  { command: 'check', rest: ENCRYPT, exitCode: 1 },
+  { command: 'check --expect-errors', rest: ENCRYPT, exitCode: 0 },
+  { command: 'permissions', rest: ENCRYPT, exitCode: 1 },
+  { command: 'run', rest: `${ENCRYPT}; keyspan report >&2`, exitCode: 1 },
   { command: 'run', rest: 'keyspan report >&2', exitCode: 1 },
 ])(
-  'an unsigned request is listed with a remedy, and decides nothing: $command, $exitCode',
+  'an unsigned request is listed with a remedy, and fails unless it is expected: $command, $exitCode',
   async ({ command, rest, exitCode }) => {
     const { code, stderr } = await runScript(command, SEED, `${UNSIGNED}; ${rest}`);
     expect(stderr).toContain('kms:ListKeys MissingAuthenticationTokenException (1)');
@@ -102,3 +106,25 @@ test.each([
     expect(stderr.includes('found no token')).toBe(exitCode === 1);
   },
 );
+
+const PREPARE = `export SOFTHSM2_CONF=$PWD/conf; echo "directories.tokendir = $PWD" > conf
+  softhsm2-util --init-token --free --label a --pin 1234 --so-pin 5678`;
+const TOOL = `pkcs11-tool --module ${findModuleLibrary()}`;
+const RANDOM = '--generate-random 4 > /dev/null';
+
+test.each([
+  ['', `env -u LD_AUDIT ${TOOL} ${RANDOM}`, 1],
+  ['', `${TOOL} --list-slots`, 1],
+  ['', `pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" ${RANDOM}`, 1],
+  ['--program curl', 'true', 1],
+  ['', `${TOOL} ${RANDOM}`, 0],
+  ['', `keyspan run -- ${TOOL} ${RANDOM}`, 0],
+  ['--program curl', `${TOOL} ${RANDOM}`, 0],
+  ['--no-softhsm', 'true', 0],
+])('after softhsm2-util, check %s of "%s" exits with %i', async (options, program, exitCode) => {
+  const script = `${PREPARE}; ${ENCRYPT}; ${program}`;
+  const variables = { SOFTHSM2_CONF: undefined };
+  const { code, stderr } = await runScript(`check ${options}`.trim(), SEED, script, variables);
+  expect(code, stderr).toBe(exitCode);
+  expect(stderr.includes('no other program was seen')).toBe(exitCode === 1);
+});

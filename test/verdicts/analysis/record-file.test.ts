@@ -49,5 +49,5 @@ test('a full disk empties the record, and does not get it again with each reques
   expect(readdirSync(folder)).toHaveLength(1);
   expect(() => readRecordFile(path)).toThrow('incomplete');
   file.finish(content.record);
-  expect(readRecordFile(path)).toEqual(content);
+  expect(readRecordFile(path)).toMatchObject(content);
 });

@@ -64,7 +64,7 @@ test('a run that fails with --enforce names the missing role', async () => {
 });
 
 test("--program also leaves out Keyspan's own commands", async () => {
-  const script = `${WRONG}; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -L`;
+  const script = `${WRONG}; pkcs11-tool --module "$KEYSPAN_PKCS11_MODULE" -O`;
   const { code, stderr } = await run('check', ['--program', 'pkcs11-tool'], script);
   expect(stderr).toContain('the calls of keyspan, which --program left out');
   expect(code).toBe(0);

@@ -39,12 +39,6 @@ test('keys from before the run are judged, and both modules are watched', async 
   expect(junit).toMatch(/failures="2".*name="curve"/s);
 });
 
-test('the report says when FIPS mode is off', async () => {
-  const script = `${TOOL} --hash -m SHA256 -i hash`;
-  expect((await check('', script)).stderr).toContain('FIPS mode is off');
-  expect((await check('--fips', script)).stderr).toMatch(/^(?![^]*is off)[^]*\(FIPS mode\)/);
-});
-
 test('a key that cannot be recognized in another program is counted', async () => {
   const { stderr } = await check(
     '--no-fail',

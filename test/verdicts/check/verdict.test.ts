@@ -121,7 +121,7 @@ const gapAfterAnother = (kind: string): Changes => ({
   gaps: ['unlisted-notes', kind].map((one) => ({ kind: one, subject: '', count: 1 })),
 });
 const WATCHED = { calls: { foundNoToken: true }, library: 'libsofthsm2.so' };
-const UNAUTHENTICATED = { action: 'kms:Sign', caller: 'unknown', count: 1 };
+const UNAUTHENTICATED = { action: 'kms:Sign', caller: 'unknown', error: 'Refused', count: 1 };
 const FATAL_GAPS = [
   'lost-calls',
   'missed-failures',
@@ -129,7 +129,15 @@ const FATAL_GAPS = [
   'lost-run',
   'ignored-option',
   'unlisted-callers',
+  'unscaled-wait',
+  'unrecorded-calls',
+  'other-machine',
+  'idle-installation',
 ];
+const ANSWERED = { requests: { requests: 1 } };
+const refusing = (error: string): Changes => ({
+  requests: { requests: 1, failures: [{ ...UNAUTHENTICATED, error }] },
+});
 
 test.each<[string, Changes, Partial<Demands>?]>([
   ...FATAL_GAPS.map((kind): [string, Changes] => ['could not be checked', gapAfterAnother(kind)]),
@@ -147,6 +155,13 @@ test.each<[string, Changes, Partial<Demands>?]>([
   ['calls were expected', failures(), { expectsCalls: true }],
   ['add --expect-errors', failures('kms:Sign', 'kms:Verify')],
   ['an unknown action', failures('kms:Unknown', 's3:Unknown'), { expectErrors: true }],
+  ['no other program was seen', { ...ANSWERED, tokenUse: ['softhsm-prepared'] }],
+  ['no other program was seen', { tokenUse: ['softhsm-prepared', 'session'] }],
+  ['opened no session', { tokenUse: [] }],
+  ['opened no session', { ...ANSWERED, tokenUse: [] }, { expectsCalls: true }],
+  ['unknown access key', refusing('MissingAuthenticationTokenException')],
+  ['unknown access key', refusing('UnrecognizedClientException')],
+  ['unknown access key', refusing('others')],
   ['were not counted', { waste: undefined }, { failOnWaste }],
   ['were not counted', { waste: { notes: [], isIncomplete: true } }, { failOnWaste }],
   ['1 more finding', { calls: { omitted: 1 } }],
@@ -159,10 +174,11 @@ test.each<[string, Changes, Partial<Demands>?]>([
 
 test.each<[string, Changes, Partial<Demands>?]>([
   ['one of two requests succeeded', failures('kms:Sign')],
-  [
-    'a stranger failed too',
-    { calls: NO_CALLS, requests: { requests: 1, failures: [UNAUTHENTICATED] } },
-  ],
+  ['a test has altered a signature', refusing('SignatureDoesNotMatch')],
+  ['an unknown key is expected', refusing('InvalidClientTokenId'), { expectErrors: true }],
+  ['a prepared token is used', { tokenUse: ['softhsm-prepared', 'softhsm-used', 'session'] }],
+  ['a library lists the slots beside a request', { ...ANSWERED, tokenUse: [] }],
+  ['no call went unrecorded', { gaps: [{ kind: 'unrecorded-calls', count: 0 }] }],
   ['a watched library finds no token beside a request', { ...WATCHED, requests: { requests: 1 } }],
   [
     '--program names a set-up tool',

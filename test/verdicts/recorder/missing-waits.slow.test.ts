@@ -1,5 +1,5 @@
 // @module-tag jq
-// Runs scripts that ignore errors under `keyspan check --require-waits`.
+// Runs scripts that ignore errors under `keyspan check`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -41,7 +41,7 @@ const SWALLOWED = 'id=$(create_cluster); create_hsm $id a';
 const RETRIED = `${SWALLOWED}; create_hsm $id a`;
 
 const check = (options = '', report = 'report.json'): string =>
-  `keyspan check ${WAITS} ${options} --report ${report} -- bash script.sh`;
+  `keyspan check --hsms 1 ${options} --report ${report} -- bash script.sh`;
 
 /** Runs a command in a folder that has the script, which it may run more than once. */
 function prepare(script: string) {
@@ -73,8 +73,9 @@ const SCRIPTS: [string, string, { findings?: string[]; notes?: string[] }][] = [
   ],
   [
     'a backup is never restored',
-    `backup=$(keyspan backup create --json | jq .id); create_cluster ', "SourceBackupId": '$backup
-     cloudhsm DescribeClusters '{}'`,
+    `id=$(keyspan cluster create --initialize --hsms 1); keyspan cluster delete $id
+     backup=$(keyspan backup list --json | jq '.[-1].id')
+     create_cluster ', "SourceBackupId": '$backup; cloudhsm DescribeClusters '{}'`,
     { findings: ['cloudhsm:CreateCluster'] },
   ],
   [
@@ -182,4 +183,61 @@ test.each([
   }
   expect((await run('keyspan report records --expect-errors --report saved.json')).code).toBe(0);
   expect(read('saved.json')).toEqual({ findings: [], notes: expected.findings });
+});
+
+const inHome = (command: string): string =>
+  `sh -c 'export KEYSPAN_HOME=$PWD/home; ${command}; eval "$(keyspan env)"; bash script.sh'`;
+const UP = 'keyspan up --detach --port 0 --hsms 1';
+
+test.each([
+  ['a run', 'keyspan run -- bash script.sh'],
+  ['a run with other options', 'keyspan run --hsms 2 -- bash script.sh'],
+  ['a home of its own', inHome(UP)],
+])('the check requires waits in %s', async (_, command) => {
+  const { run, read } = prepare(SWALLOWED);
+  const { output, code } = await run(`keyspan check --hsms 1 --report report.json -- ${command}`);
+  expect({ code, ...read() }, output).toEqual({ code: 1, ...LOST_HSM });
+});
+
+const PROJECT = 'echo "requireWaits: false" > keyspan.config.yaml;';
+
+test.each([
+  [check('--no-require-waits'), 0],
+  [`KEYSPAN_REQUIRE_WAITS=true ${check('--no-require-waits')}`, 0],
+  ['keyspan check --hsms 1 --no-require-waits -- keyspan run --hsms 2 -- bash script.sh', 0],
+  [`KEYSPAN_REQUIRE_WAITS=false ${check()}`, 0],
+  [`${PROJECT} ${check()}`, 0],
+  [`${PROJECT} ${check('--require-waits')}`, 1],
+  [check('--time-scale 0'), 1],
+  ['keyspan check --hsms 1 -- keyspan run --time-scale 1 -- keyspan call ListKeys', 0],
+])('a script that does not wait: %s exits with %i', async (command, exitCode) => {
+  const { output, code } = await prepare(SWALLOWED).run(command);
+  expect(code, output).toBe(exitCode);
+  expect(output.includes('[missing-wait]')).toBe(exitCode === 1);
+});
+
+test.each([
+  [
+    'keyspan check --hsms 1 -- env KEYSPAN_REQUIRE_WAITS=0 keyspan run --hsms 2 -- bash script.sh',
+    1,
+  ],
+  ["keyspan run --hsms 1 -- sh -c 'bash script.sh; keyspan report'", 1],
+  ["keyspan run --hsms 1 -- sh -c 'bash script.sh; keyspan report --no-require-waits'", 0],
+  [`${PROJECT} keyspan run --hsms 1 -- sh -c 'bash script.sh; keyspan report'`, 0],
+])('steps that have ended at once: %s exits with %i', async (command, exitCode) => {
+  const { output, code } = await prepare(SWALLOWED).run(command);
+  expect(code, output).toBe(exitCode);
+  expect(output.includes('hides a missing wait: CreateCluster, CreateHsm.')).toBe(exitCode === 1);
+});
+
+test("nobody needs to wait for Keyspan's own commands", async () => {
+  const { run } = prepare(`set -e
+    keyspan key create --alias a; keyspan key rotate a | grep 'was rotated'
+    keyspan backup create --json | jq -e '.state == "READY"'
+    id=$(keyspan cluster create --initialize --hsms 1); keyspan hsm add --cluster $id
+    cloudhsm DescribeClusters '{}' | jq -e '[.Clusters[].Hsms[].State] | unique == ["ACTIVE"]'
+    keyspan cluster delete $id
+    keyspan cluster create --hsms 1 --from-backup $(keyspan backup list --json | jq -r '.[-1].id')`);
+  const { output, code } = await run(check());
+  expect(code, output).toBe(0);
 });

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { Machines } from '../../support/machines/machines.js';
 
-test('a report names the machines whose clients it does not cover', async () => {
+test('a report fails, and names the machines whose clients it does not cover', async () => {
   await using machines = await Machines.open();
   const [first, second] = [machines.add('first'), machines.add('second')];
   await first.up(...machines.options(first));
@@ -12,7 +12,10 @@ test('a report names the machines whose clients it does not cover', async () => 
     [first, 'second'],
     [second, 'first'],
   ] as const) {
-    const { stdout, stderr } = await asked.run('report');
-    expect(String(stdout) + stderr).toContain(`The clients of the machine ${other}, which keeps`);
+    for (const options of [[], ['--policy']]) {
+      const { code, stdout, stderr } = await asked.run('report', ...options);
+      expect(String(stdout) + stderr).toContain(`The machine ${other} keeps a record of its own`);
+      expect(code).toBe(1);
+    }
   }
 });

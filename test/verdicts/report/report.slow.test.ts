@@ -181,3 +181,36 @@ test('a folder of records outlives the installations', MANY_STEPS, async () => {
 test('a folder for reports that cannot be written fails the start', async () => {
   await expect(start({ reports: '/dev/null/reports' })).rejects.toThrow('cannot be written');
 });
+
+test('calls that were served but not recorded fail the report', async () => {
+  const reports = temporaryDirectory();
+  await using scene = await start({ reports });
+  const home = scene.daemon.home.root;
+  await scene.kms.listKeys();
+  await keyspan(['pkcs11', 'show'], { home });
+  expect((await report([], scene.daemon)).code).toBe(0);
+  const variables = JSON.parse((await keyspan(['env', '--json'], { home })).stdout);
+  const words = ['--module', variables.KEYSPAN_PKCS11_MODULE, '--list-slots'];
+  await promisify(execFile)('pkcs11-tool', words, { env: { ...process.env, ...variables } });
+  expect((await report(['--as', 'root'], scene.daemon)).code).toBe(0);
+  expect((await report(['--policy'], scene.daemon)).code).toBe(0);
+  const failure = { code: 1, stdout: expect.stringMatching(/went unrecorded.*--record-calls/) };
+  expect(await report([], scene.daemon)).toMatchObject(failure);
+  await scene.daemon.kill();
+  expect(await report([reports])).toMatchObject(failure);
+});
+
+test('an earlier run is no evidence for one that has seen no application', async () => {
+  const reports = temporaryDirectory();
+  await using first = await start({ reports });
+  await first.kms.listKeys();
+  await using _idle = await start({ reports });
+  expect(await report([reports])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('The newest record'),
+  });
+  expect((await report([reports, '--policy'])).code).toBe(1);
+  // as with a machine or a job that has no clients
+  await first.kms.listAliases();
+  expect((await report([reports])).code).toBe(0);
+});

@@ -82,7 +82,7 @@ test('a paused daemon delays programs only once, and is woken for the report', a
     KEYSPAN_TIMEOUT_FACTOR=0.01 ${RANDOM} && KEYSPAN_TIMEOUT_FACTOR=100 ${RANDOM}`;
   const { code, stderr } = await run('check', script, env);
   expect(code).toBe(0);
-  expect(stderr).toMatch(/did not answer[^]*CloudHSM check: no findings/);
+  expect(stderr).toMatch(/did not answer[^]*CloudHSM check.*: no findings/);
 });
 
 test('a drill fails if a call went on without the answer of the daemon', async () => {

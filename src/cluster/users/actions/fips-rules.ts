@@ -1,4 +1,4 @@
-// Tells `check --fips` what HSM users have done that a cluster in FIPS mode would have refused.
+// Tells a check what HSM users have done that a cluster in FIPS mode would have refused.
 import type { ServedCluster } from '../../served-cluster.js';
 import type { Call, RuleBreach } from '../../../core/call.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';

@@ -17,12 +17,12 @@ export function Findings({ report }: { report: CheckReport }) {
       <div class="check-head row">
         <p class="muted">
           What AWS CloudHSM would refuse or do differently. In CI, use{' '}
-          <code>keyspan check{target === 'cloudhsm-fips' && ' --fips'}</code>.
+          <code>keyspan check{target === 'cloudhsm' && ' --no-fips'}</code>.
         </p>
         <Checkbox
           label="With the rules of FIPS mode"
-          checked={Boolean(params.value['fips'])}
-          onChange={(on) => setParams({ fips: on ? 'on' : '' })}
+          checked={params.value['fips'] !== 'off'}
+          onChange={(on) => setParams({ fips: on ? '' : 'off' })}
         />
       </div>
       <CheckFindings {...report} checked={plural(calls, 'call')} empty={empty} />

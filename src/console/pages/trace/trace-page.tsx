@@ -11,7 +11,7 @@ import { useTraceFeed, type TraceFeed } from './trace-feed.js';
 
 export function TracePage() {
   const { fips } = params.value;
-  const [live, clearLists] = useTraceFeed(fips ? 'cloudhsm-fips' : 'cloudhsm');
+  const [live, clearLists] = useTraceFeed(fips === 'off' ? 'cloudhsm' : 'cloudhsm-fips');
   // the trace goes on while the lists stand still
   const [paused, setPaused] = useState<TraceFeed>();
   const { calls, refusals } = paused ?? live;

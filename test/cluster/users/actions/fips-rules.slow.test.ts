@@ -1,4 +1,4 @@
-// For cloudhsm-cli, `check --fips` must report exactly what a cluster in FIPS mode refuses.
+// For cloudhsm-cli, a check must report exactly what a cluster in FIPS mode refuses.
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -74,9 +74,9 @@ test('each rule has a command that FIPS mode refuses', async () => {
   );
 });
 
-test('a check reports each of those commands under its rule, but only with --fips', async () => {
+test('a check reports each of those commands under its rule, but not with --no-fips', async () => {
   const { folder, output } = await runUnder(
-    'keyspan check --hsms 2 --cloudhsm --fips --report fips -- keyspan check --report plain',
+    'keyspan check --hsms 2 --cloudhsm --report fips -- keyspan check --no-fips --report plain',
   );
   const listBrokenRules = (report: string): string[] =>
     JSON.parse(readFileSync(join(folder, report), 'utf8')).findings.flatMap(
