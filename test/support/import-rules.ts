@@ -105,7 +105,7 @@ export const PROCESSES: ImportRulesByProcess = {
         `aws/endpoint ${AWS_SERVICES} aws/external-stores aws/xks-proxy/tenants aws/xks-proxy ` +
         `${PKCS11_SERVER} pkcs11/trace pkcs11/check pkcs11/watch cluster/users/actions ` +
         'operator operator/faults operator/seeds operator/snapshots verdicts/recorder ' +
-        'websocket console console/server machines machines/forwarding',
+        'websocket console console/server machines machines/forwarding home/run-state',
     ),
   },
   commands: {

@@ -45,7 +45,7 @@ export function define(program: Command): void {
     .addOption(failOnWasteOption())
     .addOption(expectErrorsOption())
     .option('--no-fail', "exit with the command's code, even if there are findings");
-  const rare = ['fips', 'require-waits', 'junit', 'expect-errors', 'all'];
+  const rare = ['fips', 'require-waits', 'no-require-waits', 'junit', 'expect-errors', 'all'];
   handleRun(withWatchingOptions(command, rare), check);
 }
 

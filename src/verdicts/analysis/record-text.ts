@@ -74,7 +74,7 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       );
     case 'idle-installation':
       return (
-        line`The newest record, ${subject}, saw no application, and the others are from before it. ` +
+        line`The newest record, ${subject}, saw no application, and the others are older. ` +
         'If that is intended, delete that file.'
       );
     case 'earlier-start':
@@ -87,7 +87,8 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       return 'There were more roles and users than a record tells apart, so omit --as.';
     case 'unscaled-wait':
       return (
-        line`These steps are slow on AWS, but ended at once, which hides a missing wait: ${subject}. ` +
+        'These steps are slow on AWS, but ended at once, ' +
+        line`which hides a missing wait: ${subject}. ` +
         'Start that installation with --require-waits, or judge with --no-require-waits.'
       );
     case 'early-fields':

@@ -41,7 +41,9 @@ test('check --fips accepts an inner run with --fips', async () => {
 
 const setProject = (value: boolean): string => `echo 'fips: ${value}' > keyspan.config.yaml;`;
 const CHECK = 'keyspan check --hsms 1';
-const REPORT = `keyspan run --hsms 1 --softhsm --record-calls -- sh -c '${GENERATE}; keyspan report'`;
+const RECORD = 'keyspan run --hsms 1 --softhsm --record-calls';
+const WRITE_BASELINE = `${CHECK} --no-fips --report old -- ${GENERATE} 2>/dev/null`;
+const REPORT = `${RECORD} -- sh -c '${GENERATE}; keyspan report'`;
 
 test.each([
   [`${CHECK} -- ${GENERATE}`, true],
@@ -53,10 +55,7 @@ test.each([
   [`${setProject(true)} ${CHECK} --no-fips -- ${GENERATE}`, false],
   [`${setProject(false)} ${CHECK} -- ${GENERATE}`, false],
   [`${setProject(false)} ${CHECK} --fips -- ${GENERATE}`, true],
-  [
-    `${CHECK} --no-fips --report old -- ${GENERATE} 2>/dev/null; ${CHECK} --baseline old -- ${GENERATE}`,
-    true,
-  ],
+  [`${WRITE_BASELINE}; ${CHECK} --baseline old -- ${GENERATE}`, true],
   [REPORT, true],
   [`${setProject(false)} ${REPORT}`, false],
 ])('the rules of FIPS mode apply to %s: %s', async (command, applies) => {

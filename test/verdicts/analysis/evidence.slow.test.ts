@@ -65,7 +65,7 @@ test.each([
   { command: 'run', rest: `${ENCRYPT}; keyspan report >&2`, exitCode: 1 },
   { command: 'run', rest: 'keyspan report >&2', exitCode: 1 },
 ])(
-  'an unsigned request is listed with a remedy, and fails unless it is expected: $command, $exitCode',
+  'an unsigned request is listed with a remedy, and fails unless expected: $command, $exitCode',
   async ({ command, rest, exitCode }) => {
     const { code, stderr } = await runScript(command, SEED, `${UNSIGNED}; ${rest}`);
     expect(stderr).toContain('kms:ListKeys MissingAuthenticationTokenException (1)');

@@ -237,7 +237,8 @@ test("nobody needs to wait for Keyspan's own commands", async () => {
     id=$(keyspan cluster create --initialize --hsms 1); keyspan hsm add --cluster $id
     cloudhsm DescribeClusters '{}' | jq -e '[.Clusters[].Hsms[].State] | unique == ["ACTIVE"]'
     keyspan cluster delete $id
-    keyspan cluster create --hsms 1 --from-backup $(keyspan backup list --json | jq -r '.[-1].id')`);
+    backup=$(keyspan backup list --json | jq -r '.[-1].id')
+    keyspan cluster create --hsms 1 --from-backup $backup`);
   const { output, code } = await run(check());
   expect(code, output).toBe(0);
 });
