@@ -54,7 +54,7 @@ export async function awsEnvironment({
   return { endpoint, env: { ...env, ...credentialVariables(key) } };
 }
 
-/** Under `--as`, a key of its own tells set-up from an application that has the root's key. */
+/** Under `--as`, the key `test` is the role, so set-up needs a key of its own. */
 async function readRootKey(home: Home): Promise<Credentials> {
   if (await findOuterRole(home)) return await callOperator(home, 'RoleKey', {});
   return (await callOperator(home, 'Credentials')).rootAccessKey;

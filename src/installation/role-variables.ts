@@ -6,6 +6,7 @@ import type { Credentials } from '../client/client.js';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
+import type { RecordPlan } from '../protocol/keyspan/record.js';
 import {
   CERTIFICATE_FILE,
   locateCertificateFolder,
@@ -23,8 +24,32 @@ export const OUTER_ROLE = 'KEYSPAN_OUTER_ROLE';
  * the root. The installations of `keyspan up` have none.
  */
 export async function findOuterRole(home: Home): Promise<string | undefined> {
-  const command = listOuterCommands().find(({ plan }) => plan.role);
-  return command && (await callOperator(home, 'RecordStart', command.plan)).role;
+  const plan = findRolePlan();
+  return plan && (await callOperator(home, 'RecordStart', plan)).role;
+}
+
+const findRolePlan = (): RecordPlan | undefined =>
+  listOuterCommands().find(({ plan }) => plan.role)?.plan;
+
+/**
+ * The access key of a kit's own clients inside a command with a role, where `test` is that role.
+ * @returns undefined outside such a command
+ */
+export async function findKitKey(home: Home): Promise<Credentials | undefined> {
+  const role = await findOuterRole(home);
+  if (role === undefined) return undefined;
+  if (!findRolePlan()?.role?.includesKits) return await callOperator(home, 'KitKey');
+  return await readKeyWithoutToken(home, role);
+}
+
+/** The kits' settings for a client have no field for a session token, unlike their variables. */
+export async function readKeyWithoutToken(
+  home: Home,
+  principal: string,
+  account?: string,
+): Promise<Credentials> {
+  const key = await callOperator(home, 'RoleKey', { principal, account });
+  return { accessKeyId: key.accessKeyId, secretAccessKey: key.secretAccessKey };
 }
 
 type CallerKey = Pick<OperatorResults['RoleKey'], 'caller' | 'accessKeyId'>;

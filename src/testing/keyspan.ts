@@ -10,6 +10,7 @@ import { homeModuleVariables } from '../native-files/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import {
   credentialVariables,
+  findKitKey,
   readCertificateVariables,
   readRoleVariables,
   replaceCaller,
@@ -139,7 +140,7 @@ export class Keyspan implements AsyncDisposable {
   ): Promise<Keyspan> {
     const { status, variables, root } = await readVariables(home);
     const env = { ...variables, ...(await homeModuleVariables(home)), ...added };
-    return new Keyspan(home, { status, env, root }, end);
+    return new Keyspan(home, { status, env, root: (await findKitKey(home)) ?? root }, end);
   }
 
   /**

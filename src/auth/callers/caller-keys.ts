@@ -1,34 +1,47 @@
 import { isAccount, rootArn } from '../../core/arn.js';
+import { ExplainedError } from '../../core/errors/explained-error.js';
 import { isRoleToken, isSessionKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import { isEnforced, type EnforcementSettings } from '../rules/enforcement.js';
 import { KNOWN_ACCESS_KEY, type StoredAccessKeys } from './access-keys.js';
-import type { AccessKey, AccessKeys, Signer } from './credentials.js';
-import { parsePrincipal } from '../principal.js';
+import { INVALID_TOKEN, type AccessKey, type AccessKeys, type Signer } from './credentials.js';
+import { parsePrincipal, type Principal } from '../principal.js';
 import { isRoleKeyId, SessionTokenError, type RoleKeys } from './role-keys.js';
 import type { Sessions } from './sessions.js';
+
+const SEVERAL_ROLES =
+  'runs with different roles share this installation, so the access key "test" can be neither. ' +
+  'Take the credentials from the environment, or give the surrounding command no fixed port';
 
 /** Looks up any caller's credentials: stored access keys, those of `--as`, and sessions. */
 export class CallerKeys implements AccessKeys {
   readonly #stored: StoredAccessKeys;
   readonly #sessions: Sessions;
-  protected readonly roleKeys: RoleKeys | undefined;
+  readonly #roleKeys: RoleKeys | undefined;
 
   constructor(stored: StoredAccessKeys, sessions: Sessions, roleKeys?: RoleKeys) {
-    this.roleKeys = roleKeys;
+    this.#roleKeys = roleKeys;
     this.#stored = stored;
     this.#sessions = sessions;
   }
 
   find(id: string, token?: string): AccessKey | undefined {
-    if (isRoleKeyId(id) && !this.#stored.find(id)) return this.roleKeys?.find(id, token);
+    if (isRoleKeyId(id) && !this.#stored.find(id)) return this.#roleKeys?.find(id, token);
     // a script's set-up may replace the role's access key, and leave its token in the environment
     if (token !== undefined && !isRoleToken(token)) return this.#sessions.find(id, token);
     const key = this.#stored.find(id);
-    const role = id === KNOWN_ACCESS_KEY.accessKeyId && this.roleKeys?.testKeyHolder;
+    const role = id === KNOWN_ACCESS_KEY.accessKeyId && this.findRunningRole();
     return key && role ? { ...key, principal: role } : key;
+  }
+
+  /** @throws UnrecognizedClientException if several commands are running, as different roles */
+  protected findRunningRole(): Principal | undefined {
+    const [role, other] = this.#roleKeys?.running ?? [];
+    if (other)
+      throw new ExplainedError('UnrecognizedClientException', SEVERAL_ROLES, INVALID_TOKEN);
+    return role;
   }
 }
 
@@ -102,7 +115,7 @@ export class PermissiveKeys extends CallerKeys {
   #findSubstitute(id: string): AccessKey {
     const builtIn = id === KNOWN_ACCESS_KEY.accessKeyId && super.find(id);
     if (builtIn) return builtIn;
-    const role = this.roleKeys?.fallback;
+    const role = this.findRunningRole();
     if (role) return { id, secret: new Uint8Array(), principal: role };
     return this.#unknownKeys.getOrCreate(id, () => {
       const namesAccount = isAccount(id) && !this.#isSingleAccount;

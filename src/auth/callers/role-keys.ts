@@ -37,7 +37,11 @@ export class SessionTokenError extends KeyspanError {
   }
 }
 
+/** Takes the place of the root's unique id in the key of the kits' own clients. */
+export const KIT_ID = 'KIT';
+
 export const isRoleKeyId = (id: string): boolean => KEY_ID.test(id);
+export const isKitKeyId = (id: string): boolean => KEY_ID.exec(id)?.[2] === KIT_ID;
 
 type RoleKey = AccessKey & { readonly token: string | undefined };
 type Holders = readonly { readonly id: string; readonly arn: string }[];
@@ -62,10 +66,8 @@ interface RoleKeysOptions {
 export class RoleKeys {
   readonly #options: RoleKeysOptions;
   readonly #known = new BoundedMap<RoleKey>(LIMITS.session_cache_max);
-  /** whom unknown keys act as under `--auth any`, instead of a root */
-  fallback: Principal | undefined;
-  /** whom the access key `test` acts as, instead of the root */
-  testKeyHolder: Principal | undefined;
+  /** the different roles and users as which commands are running */
+  running: readonly Principal[] = [];
 
   constructor(options: RoleKeysOptions) {
     this.#options = options;
@@ -101,8 +103,9 @@ export class RoleKeys {
     if (account === undefined) return undefined;
     const { directory, sessions } = this.#options;
     const known = this.#known.get(id);
-    if (known && directory.findId(known.principal) === uniqueId) return known;
-    const root = { id: account, arn: rootArn(account) };
+    const isForKit = uniqueId === KIT_ID;
+    if (known && (isForKit || directory.findId(known.principal) === uniqueId)) return known;
+    const root = { id: isForKit ? KIT_ID : account, arn: rootArn(account) };
     const holders = [root, ...directory.roles(account), ...directory.users(account)];
     const holder = holders.find((one) => one.id === uniqueId);
     if (!holder) throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);

@@ -18,7 +18,7 @@ export function define(program: Command): void {
     .addOption(expectErrorsOption());
   withInstallationOptions(command, {
     as: 'print no policy; list the missing and unused permissions of this role (role/NAME) or user',
-    common: 'as include-test-key json seed account region keep-logs',
+    common: 'as json seed account region keep-logs',
   });
   handleRun(command, async ({ json, expectErrors, ...rest }: Options, words) => {
     const { runPermissions } = await import('../../verdicts/permissions/permissions.js');

@@ -58,10 +58,7 @@ const HELP = {
 export function withInstallationOptions(command: Command, help = HELP): Command {
   command
     .option('--as <who>', help.as)
-    .option(
-      '--include-test-key',
-      'apply --as even to requests that are signed with the default access key, "test"',
-    )
+    .option('--include-test-key', "apply the role even to a test kit's own clients")
     .option(
       '--home <path>',
       'where to put the installation, which is deleted afterwards; by default a temporary folder',

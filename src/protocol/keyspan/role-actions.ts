@@ -10,8 +10,8 @@ const principal = text({ max: 2_048 });
 export const roleRequest = object({
   /** if absent, a new role that has no policies */
   principal: optional(principal),
-  /** whether the access key `test` acts as it too */
-  includesTestKey: optional(flag),
+  /** whether the kits' own clients act as it too */
+  includesKits: optional(flag),
   /** whether to record the permissions that are used */
   record: optional(flag),
   /** an identity policy that the principal has in addition, until the record is finished */
@@ -34,6 +34,8 @@ export const ROLE_ACTIONS = {
         | undefined;
     }>(),
   ),
+  /** the root's key for the kits' own clients, while the key `test` acts as a role */
+  KitKey: action(object({}), returns<Record<'accessKeyId' | 'secretAccessKey', string>>()),
   /** the latest failed AWS requests, oldest first; in a kept home only those for external keys */
   AwsRefusals: action(
     object({}),

@@ -1,5 +1,4 @@
 // The requests of a kit. Each is one call of `keyspan/testing`, which has all the logic.
-import type { Credentials } from '../../client/client.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
@@ -23,7 +22,7 @@ import {
   type RoutingOptions,
 } from '../../installation/service-endpoints.js';
 import { leaveOtherClients } from '../../installation/other-home-variables.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { readKeyWithoutToken } from '../../installation/role-variables.js';
 import { takeClosingLine } from '../../installation/closing-line.js';
 import { note } from '../../terminal/output.js';
 import { INPUT_VARIABLES } from './input-files.js';
@@ -211,7 +210,7 @@ export class KitMethods {
       closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),
       as: method(CALLER, async (keyspan, { who, account }) => {
         const { aws, ...role } = await keyspan.as(who, account);
-        const credentials = await readKeyWithoutToken(keyspan, who, account);
+        const credentials = await readKeyWithoutToken(findHome(keyspan.home), who, account);
         return this.#describeAccount({ ...role, aws: { ...aws, credentials } });
       }),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
@@ -247,16 +246,6 @@ export class KitMethods {
     const inherited = endpoints.map((one) => [one, process.env[one] ?? ''] as const);
     return { variables: Object.fromEntries([...others, ...inherited]), unset: [] };
   }
-}
-
-/** The kits' settings for a client have no field for a session token, unlike their variables. */
-async function readKeyWithoutToken(
-  { home }: Keyspan,
-  principal: string,
-  account?: string,
-): Promise<Credentials> {
-  const key = await callOperator(findHome(home), 'RoleKey', { principal, account });
-  return { accessKeyId: key.accessKeyId, secretAccessKey: key.secretAccessKey };
 }
 
 /** A project may have the provider on its class path, and yet run a test without a cluster. */

@@ -20,7 +20,7 @@ export interface RunPlan {
   readonly home: string | undefined;
   /** the role or user that the command runs as */
   readonly as: string | undefined;
-  /** whether clients with the access key `test` act as the role too */
+  /** whether the kits' own clients act as the role too */
   readonly includeTestKey: boolean | undefined;
   /** directory for the logs of a failed run */
   readonly keepLogs: string | undefined;

@@ -4,10 +4,10 @@ import { line } from '../../core/text/printable-text.js';
 import type { Gap, RunRecord } from '../../protocol/keyspan/record.js';
 
 const OWN_CREDENTIALS =
-  "They came from a client with its own access key, such as test/test or a kit's root client.\n" +
+  'They came from a client with its own access key, such as one that a test kit provides.\n' +
   'That is fine for set-up. The code under test must take its credentials from the environment.';
 
-const INCLUDE_TEST_KEY = 'If your code has the access key test, add --include-test-key.';
+const INCLUDE_TEST_KEY = "If your code gets a kit's own client, add --include-test-key.";
 
 const listBypasses = ({ gaps }: RunRecord): Gap[] =>
   gaps.filter(({ kind }) => kind === 'bypassed-role');

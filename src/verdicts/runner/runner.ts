@@ -195,8 +195,8 @@ export class Runner implements AsyncDisposable {
 
   /** Adds the role of `--as`, unless the surrounding command has already chosen one. */
   #addRole(request: RecordRequest | undefined): RecordRequest | undefined {
-    const { as, includeTestKey: includesTestKey } = this.plan;
-    const withRole = { ...request, role: { ...request?.role, principal: as, includesTestKey } };
+    const { as, includeTestKey: includesKits } = this.plan;
+    const withRole = { ...request, role: { ...request?.role, principal: as, includesKits } };
     if (as === undefined) return request?.role ? withRole : request;
     const { role: arn } = this.plan.outerCommands;
     if (arn === undefined) return withRole;

@@ -63,7 +63,7 @@ describe('with --auth verify', () => {
     ['configured', 'test', undefined],
   ])("if the root's key is %s, --as makes %s act as %s", async (accessKeyId, id, arn) => {
     const { keys, roleKeys } = await open({ accessKey: { accessKeyId, secretAccessKey: 'test' } });
-    roleKeys.testKeyHolder = parsePrincipal(role);
+    roleKeys.running = [parsePrincipal(role)];
     expect(keys.find(id)?.principal.arn).toBe(arn);
   });
 });
@@ -96,9 +96,9 @@ describe('with --auth any', () => {
   test('--as takes over made-up keys, even those that were seen before', async () => {
     const { keys, roleKeys } = await open({ auth: 'any' });
     keys.unknownKey?.('made-up');
-    roleKeys.fallback = parsePrincipal(role);
+    roleKeys.running = [parsePrincipal(role)];
     expect(keys.unknownKey?.('made-up').principal.arn).toBe(role);
     expect(keys.unsigned?.key.principal.arn).toBe(role);
-    expect(keys.unknownKey?.('test').principal.arn).toBe(ROOT.arn);
+    expect(keys.unknownKey?.('test').principal.arn).toBe(role);
   });
 });

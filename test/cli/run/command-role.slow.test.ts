@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { allow, ENCRYPT, LIST_KEYS, runScript, seedRole } from '../../support/aws/role-project.js';
+import {
+  allow,
+  ENCRYPT,
+  LIST_KEYS,
+  runScript,
+  seedRole,
+  USE_KIT_KEY,
+} from '../../support/aws/role-project.js';
 
 const SEED = seedRole(allow('kms:Encrypt'));
 const IS_NO_ROOT = `if ${LIST_KEYS}; then exit 9; fi`;
@@ -33,10 +40,11 @@ const { env, aws } = await startKeyspan();
 console.log(env.AWS_ACCESS_KEY_ID, aws.credentials.accessKeyId);"`;
   const { stdout } = await runScript('run --as role/app', SEED, script);
   const [key, kit = '', separate, library] = stdout.split('\n');
-  const account = { aws: { accessKeyId: 'test' }, env: { AWS_ACCESS_KEY_ID: key } };
+  const accessKeyId = 'AKIAKEYSPAN123456789012KIT';
+  const account = { aws: { accessKeyId }, env: { AWS_ACCESS_KEY_ID: key } };
   expect(JSON.parse(kit)).toMatchObject({ result: { account } });
   expect(JSON.parse(separate)).toMatchObject({ result: { account } });
-  expect(library).toBe(`${key} test`);
+  expect(library).toBe(`${key} ${accessKeyId}`);
 });
 
 test.each([
@@ -63,8 +71,44 @@ openssl x509 -in "$KEYSPAN_CERTIFICATE" -noout -text | grep -q assumed-role/app/
   expect(outcome).toMatchObject({ code: 0, stderr: '' });
 });
 
+test.each([
+  'run --as role/app',
+  'run --as role/app --auth any',
+  'check --as role/app',
+  'drill --as role/app --only kms-throttles --call kms:Encrypt',
+])('under %s, the key test is the role, also in an inner run', async (words) => {
+  const script = `cat > job <<'END'
+${withKey('test')}; ${IS_NO_ROOT}; ${ENCRYPT} || ${ENCRYPT} || ${ENCRYPT} || ${ENCRYPT}
+END
+bash -e job; keyspan run -- bash -e job`;
+  const { code, stdout, stderr } = await runScript(words, SEED, script);
+  expect(code, stdout + stderr).toBe(0);
+  expect(stderr).not.toContain('arrived as');
+});
+
+test("--include-test-key gives the role to a kit's own clients too", async () => {
+  const script = `${USE_KIT_KEY}; ${AS_ROLE}`;
+  const outcome = await runScript('run --as role/app --include-test-key', SEED, script);
+  expect(outcome).toMatchObject({ code: 0, stderr: '' });
+});
+
+test('env --as leaves the key test to the root', async () => {
+  const script = `(eval "$(keyspan env --as role/app)"; ${AS_ROLE}); ${withKey('test')}; ${LIST_KEYS}`;
+  expect(await runScript('run', SEED, script)).toMatchObject({ code: 0 });
+});
+
+test("AWS's client still reaches the HSMs, which shows nothing about the role", async () => {
+  expect(
+    await runScript('run --as role/app --cloudhsm', SEED, 'cloudhsm-cli user list'),
+  ).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('crypto-user'),
+    stderr: expect.stringContaining('No request arrived as'),
+  });
+});
+
 test.each(['run', 'check', 'drill'])('%s fails if only the root made requests', async (name) => {
-  const script = `${withKey('test')}; ${LIST_KEYS}`;
+  const script = `${USE_KIT_KEY}; ${LIST_KEYS}`;
   const { code, stdout, stderr } = await runScript(`${name} --as role/app`, SEED, script);
   expect(stderr).toContain(':root, and not as role/team/app:\n  kms:ListKeys (1)');
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('No request arrived as')]);
@@ -76,7 +120,7 @@ test('asking who the role is does not excuse doing all the work as the root', as
 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -d 'Action=GetCallerIdentity&Version=2011-06-15'`;
   const run = (script: string) => runScript('run --as role/app', SEED, script);
   expect(await run(ask)).toMatchObject({ code: 0 });
-  expect(await run(`${ask}; ${withKey('test')}; ${LIST_KEYS}`)).toMatchObject({
+  expect(await run(`${ask}; ${USE_KIT_KEY}; ${LIST_KEYS}`)).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('Only sts:GetCallerIdentity arrived as role/team/app'),
   });

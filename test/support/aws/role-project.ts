@@ -26,6 +26,11 @@ export function seedRole(...statements: object[]): object {
   return { accounts: { '123456789012': { roles } }, keys: [{ aliases: ['app'] }] };
 }
 
+/** Gives the rest of a script the access key of a kit's own clients. */
+export const USE_KIT_KEY = `eval "$(cd package && node -e "
+require('keyspan/testing').connectKeyspan().then(({ aws: { credentials: key } }) => console.log(
+  'export AWS_ACCESS_KEY_ID=' + key.accessKeyId, 'AWS_SECRET_ACCESS_KEY=' + key.secretAccessKey))")"`;
+
 export const encryptWith = (KeyId: string): string =>
   curlKms('Encrypt', JSON.stringify({ KeyId, Plaintext: 'AA==' }));
 

@@ -212,7 +212,7 @@ export const UNTESTED = [
   exempt('operator', 'BackupImport', 'needs an observation of several imports of one backup'),
   exempt('operator', 'TokenImport', "needs an observation of a token's objects"),
   exempt('operator', 'CertificateAdd', 'needs a certificate that the store does not list'),
-  exempt('operator', 'RoleStart RoleKey IssueRoleCertificate', 'needs a record with a role'),
+  exempt('operator', 'RoleStart RoleKey KitKey IssueRoleCertificate', 'needs a record with a role'),
   exempt(
     'operator',
     'TestBegin TestClaim TestAbandon TestEnd',

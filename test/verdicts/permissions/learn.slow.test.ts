@@ -12,6 +12,7 @@ import {
   runScript,
   seedRole,
   toPolicy,
+  USE_KIT_KEY,
 } from '../../support/aws/role-project.js';
 
 const PROGRAM = packageFile('test/support/aws/applications.cjs');
@@ -160,7 +161,7 @@ END`;
 });
 
 test('the remarks end with what was not proved, and with the requests of the root', async () => {
-  const asRoot = `AWS_ACCESS_KEY_ID=test; AWS_SECRET_ACCESS_KEY=test; ${ENCRYPT}`;
+  const asRoot = `${USE_KIT_KEY}; ${ENCRYPT}`;
   const script = `${ENCRYPT}; [ -e done ] || ${LIST_KEYS}; touch done; ${asRoot}`;
   const { stderr } = await runScript('permissions', seedRole(), script);
   expect(stderr).toMatch(

@@ -98,7 +98,7 @@ describe("a role's session token", () => {
     expect(await runScript('run --enforce --as role/app', seed, script)).toMatchObject({ code: 0 });
   });
 
-  test("does not get in the way of a set-up that changes to the root's key", async () => {
+  test('does not get in the way of a script that changes to the key test', async () => {
     const script = `${ENCRYPT}; AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test; ${ENCRYPT}`;
     expect(await runScript('check --as role/app', seed, script)).toMatchObject({ code: 0 });
   });

@@ -9,14 +9,16 @@ import {
   runScript,
   seedRole,
   toPolicy,
+  USE_KIT_KEY,
 } from '../../support/aws/role-project.js';
+import { freePort } from '../../support/free-port.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const SEED = seedRole(allow('kms:Encrypt'));
-const AS_ROOT = 'AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test';
+const USE_TEST_KEY = 'export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test';
 const TO_SQS = LIST_KEYS.replace(':kms', ':sqs').replace('TrentService.ListKeys', 'AmazonSQS.Send');
 const SCRIPT = `${ENCRYPT} || ${ENCRYPT}; ${LIST_KEYS} || true; ${TO_SQS} || true
-  (export ${AS_ROOT}; ${LIST_KEYS})`;
+  (${USE_KIT_KEY}; ${LIST_KEYS})`;
 const RECORD = {
   denials: [{ action: 'kms:ListKeys', count: 1 }],
   gaps: [
@@ -83,18 +85,32 @@ for role in none all; do keyspan run --as role/$role -- sh job $role & done; wai
   expect(stdout.trim().split('\n').sort()).toEqual(['all 0', 'none 22']);
 });
 
-test('permissions suggests --include-test-key, which makes that key the role', async () => {
-  const script = `export ${AS_ROOT}; ${LIST_KEYS}`;
+test('the key test is refused while runs with different roles share an installation', async () => {
+  const roles = ['one', 'two'].map((name) => ({ name, policies: { all: toPolicy([allow('*')]) } }));
+  const script = `cat > job <<'END'
+${LIST_KEYS}; ${USE_TEST_KEY}; touch $1
+until [ -e one -a -e two ]; do sleep 0.05; done
+${LIST_KEYS}; echo $1 $?; touch $1.done
+until [ -e one.done -a -e two.done ]; do sleep 0.05; done
+END
+for role in one two; do keyspan run --as role/$role -- sh job $role & done; wait`;
+  const seed = { accounts: { 123456789012: { roles } } };
+  const { stdout } = await runScript(`check --port ${await freePort()}`, seed, script);
+  expect(stdout.trim().split('\n').sort()).toEqual(['one 22', 'two 22']);
+});
+
+test.each(['verify', 'any'])('permissions --auth %s learns from the key test', async (auth) => {
+  const script = `${USE_TEST_KEY}; ${LIST_KEYS}`;
+  const { stdout } = await runScript(`permissions --auth ${auth}`, SEED, script);
+  expect(JSON.parse(stdout).Statement).toMatchObject([{ Action: ['kms:ListKeys'] }]);
+});
+
+test("permissions suggests --include-test-key if only a kit's clients made requests", async () => {
+  const script = `${USE_KIT_KEY}; ${LIST_KEYS}`;
   const without = await runScript('permissions', SEED, script);
   expect([without.code, without.stderr]).toEqual([1, expect.stringMatching(/--include-test-key/)]);
-  for (const auth of ['verify', 'any']) {
-    const { stdout } = await runScript(
-      `permissions --include-test-key --auth ${auth}`,
-      SEED,
-      script,
-    );
-    expect(JSON.parse(stdout).Statement).toMatchObject([{ Action: ['kms:ListKeys'] }]);
-  }
+  const { stdout } = await runScript('permissions --include-test-key', SEED, script);
+  expect(JSON.parse(stdout).Statement).toMatchObject([{ Action: ['kms:ListKeys'] }]);
 });
 
 test('a wrapped docker command that sends nothing gets a pointer to the recipes', async () => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ApiCallEvent } from '../../../audit/api-call.js';
 import type { CallWatcher } from '../../../audit/events.js';
-import { isRoleKeyId } from '../../../auth/callers/role-keys.js';
+import { isKitKeyId, isRoleKeyId } from '../../../auth/callers/role-keys.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { withoutPath, type Principal } from '../../../auth/principal.js';
 import { isAccount } from '../../../core/arn.js';
@@ -64,5 +64,7 @@ function hasOwnAccessKey({ caller: { credentials, principal, origin } }: ApiCall
   const { accessKeyId, issuedAtMs } = credentials ?? {};
   if (accessKeyId === undefined || issuedAtMs !== undefined) return false;
   const isDirect = origin?.viaService === undefined;
-  return isDirect && isAccount(principal.account) && !isRoleKeyId(accessKeyId);
+  // a test may hand a kit's client to the code under test
+  const isOwn = !isRoleKeyId(accessKeyId) || isKitKeyId(accessKeyId);
+  return isDirect && isAccount(principal.account) && isOwn;
 }

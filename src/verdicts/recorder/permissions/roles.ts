@@ -1,5 +1,6 @@
 import type { Events } from '../../../audit/events.js';
 import type { Callers } from '../../../auth/callers.js';
+import { KIT_ID } from '../../../auth/callers/role-keys.js';
 import { seedPrincipals, TRUSTS_NOBODY } from '../../../auth/directory/seed.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { actingAs, parsePrincipal, type Principal } from '../../../auth/principal.js';
@@ -42,7 +43,6 @@ export class Roles {
   /** there are several if inner runs have joined this installation */
   readonly #runs = new Map<RoleRun, () => void>();
   readonly #failures = new BoundedMap<string>(LIMITS.aws_failures_kept_max);
-  #testKeyRun: RoleRun | undefined;
 
   constructor(parts: RoleParts) {
     this.#parts = parts;
@@ -64,6 +64,11 @@ export class Roles {
         events.operatorEvent({ action: 'credentials issue', target: caller });
         const temporary = callers.roleKeys.issueTemporary(principal, id);
         return { caller, ...callers.roleKeys.issue(principal, id), temporary };
+      },
+      KitKey: async () => {
+        const root = parsePrincipal(rootArn(this.#parts.account));
+        events.operatorEvent({ action: 'credentials issue', target: root.arn });
+        return callers.roleKeys.issue(root, KIT_ID);
       },
       AwsRefusals: async () => ({ records: [...this.#failures.values()] }),
     } satisfies Partial<OperatorHandlers>;
@@ -93,7 +98,6 @@ export class Roles {
     const run = new RoleRun({ arn: principal.arn, caller, permissions }, () =>
       directory.of(principal).policies.filter((policy) => policy !== added),
     );
-    if (params.includesTestKey) this.#testKeyRun = run;
     this.#runs.set(run, this.#parts.events.watchCalls(run));
     this.#applyRuns();
     return run;
@@ -102,7 +106,6 @@ export class Roles {
   end(run: RoleRun): void {
     this.#runs.get(run)?.();
     this.#runs.delete(run);
-    if (this.#testKeyRun === run) this.#testKeyRun = undefined;
     if (run.permissions) this.#parts.callers.directory.observe(undefined);
     this.#applyRuns();
   }
@@ -132,8 +135,8 @@ export class Roles {
 
   #applyRuns(): void {
     const { roleKeys, directory } = this.#parts.callers;
-    roleKeys.fallback = [...this.#runs.keys()].at(-1)?.caller;
-    roleKeys.testKeyHolder = this.#testKeyRun?.caller;
+    const callers = new Map([...this.#runs.keys()].map(({ arn, caller }) => [arn, caller]));
+    roleKeys.running = [...callers.values()].filter((caller) => caller !== undefined);
     directory.isUnderTest = this.#runs.size > 0;
   }
 
