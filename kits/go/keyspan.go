@@ -73,7 +73,9 @@ func Start(t testing.TB, options ...string) *Keyspan {
 		if t.Failed() && e.call("refusals", params{"test": k.test}, &refusals) == nil && refusals.Text != "" {
 			t.Log(refusals.Text)
 		}
-		k.call("end", params{}, nil)
+		if err := e.call("end", params{"test": k.test, "passed": !t.Failed() && !t.Skipped()}, nil); err != nil {
+			t.Error(err)
+		}
 		// Go has no hook after the last test, so each test reports what is new
 		var closing struct{ Text string }
 		if e.call("closingLine", params{}, &closing) == nil && closing.Text != "" {
@@ -279,6 +281,7 @@ type Fault struct {
 	Delay     time.Duration
 	Drop      bool
 	Crash     bool
+	Optional  bool // lets the test pass even if the fault never fires
 }
 
 // FaultStatus says how many calls a fault has seen, and how often it has fired.
@@ -287,12 +290,13 @@ type FaultStatus struct {
 	Seen, Fired int
 }
 
-// Fault injects a fault until the test ends.
+// Fault injects a fault until the test ends. The test fails if the fault never fires, unless it is
+// Optional or the test calls ClearFaults.
 func (k *Keyspan) Fault(f Fault) {
 	k.t.Helper()
 	given := params{
 		"call": f.Call, "action": f.Action, "hsm": f.HSM, "operation": f.Operation,
-		"when": f.When, "nth": f.Nth, "times": f.Times,
+		"when": f.When, "nth": f.Nth, "times": f.Times, "optional": f.Optional,
 		"error": f.Error, "delay": int(f.Delay.Milliseconds()), "drop": f.Drop, "crash": f.Crash,
 	}
 	for name, value := range given {

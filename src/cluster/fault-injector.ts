@@ -90,7 +90,7 @@ export class FaultInjector {
 
   /** Takes the faults that the next HSM process starts with. */
   takeNext(): readonly FaultRule[] {
-    const next = this.#next.list().map(({ id: _id, seen: _seen, ...rule }) => rule);
+    const next = this.#next.list().map(({ id: _id, seen: _seen, fired: _fired, ...rule }) => rule);
     this.#next.clear();
     return next;
   }

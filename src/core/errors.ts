@@ -183,6 +183,7 @@ export const ERRORS = {
   KeyspanConfig: 'the configuration or the home cannot be used',
   KeyspanConnection: 'the connection failed or was lost',
   KeyspanDeadlineExceeded: 'the deadline passed',
+  KeyspanFaultNotFired: 'a test has ended, but a fault that it injected never fired',
   KeyspanNotRunning: 'no daemon is running for this home',
   KeyspanRefused: "the daemon's current state does not allow the request",
   KeyspanUnavailable: 'a machine of the installation cannot be reached; the request had no effect',

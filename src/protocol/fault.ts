@@ -5,6 +5,7 @@ import { CKR } from '../core/pkcs11.js';
 import { LIMITS } from '../core/limits.js';
 import {
   SchemaError,
+  flag,
   int,
   object,
   oneOf,
@@ -42,7 +43,8 @@ function ruleWith<Action>(
   };
   const count = int({ min: 1 });
   const when = oneOf('before', 'after');
-  return object({ operation: name, when, nth: count, times: count, action, test: optional(count) });
+  const ofTest = { test: optional(count), isOptional: optional(flag) };
+  return object({ operation: name, when, nth: count, times: count, action, ...ofTest });
 }
 
 /** The schema of a fault in an HSM or in the daemon. */

@@ -7,6 +7,8 @@ import type { Waiter } from './turn.js';
 interface TestEntry {
   readonly errors: unknown[];
   readonly concurrent?: boolean;
+  /** `test.failing`, whose expected error does not appear in `errors` */
+  readonly failing?: boolean;
 }
 
 interface Stoppable {
@@ -26,10 +28,17 @@ export function findJestTest(): JestTest | undefined {
 export class JestTest {
   /** a retry gets a new list, so this one stays that of the attempt that has begun */
   readonly #errors: unknown[];
+  readonly #mustFail: boolean;
   #isExplained = false;
 
-  constructor({ errors }: TestEntry) {
+  constructor({ errors, failing = false }: TestEntry) {
     this.#errors = errors;
+    this.#mustFail = failing;
+  }
+
+  /** whether the test's code has failed, even if that is expected */
+  get hasFailed(): boolean {
+    return this.#mustFail || this.#errors.length > 0;
   }
 
   /**

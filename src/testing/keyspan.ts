@@ -29,8 +29,8 @@ import { TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
 import { listRestoreWarnings } from '../terminal/restore-warnings.js';
-import { findJestTest } from './jest-test.js';
-import { warnOfUnwatched } from './test-warnings.js';
+import { findJestTest, type JestTest } from './jest-test.js';
+import { warnOfUnwatched } from './unwatched-runner.js';
 
 /** The configuration for an AWS SDK client: `new KMSClient(keyspan.aws)`. */
 export interface AwsAccess {
@@ -61,7 +61,10 @@ export interface TestAccount {
 }
 
 /** A fault to inject. Set exactly one of `call`, `action` and `hsm` to choose its target. */
-export interface TestFault extends Partial<FaultSettings> {}
+export interface TestFault extends Partial<FaultSettings> {
+  /** lets the test pass even if the fault never fires */
+  readonly optional?: boolean;
+}
 
 const OWN_INSTALLATION =
   'To avoid the wait, give this file a separate installation, with startKeyspan.';
@@ -95,12 +98,12 @@ export class Keyspan implements AsyncDisposable {
   readonly #found: Found;
   readonly #test: TestScope | undefined;
   readonly #home: Home;
-  readonly #end: () => Promise<void>;
+  readonly #end: (() => Promise<void>) | undefined;
   readonly #clients: KeyspanClient[] = [];
   #jce: Promise<JceClient> | undefined;
-  #beforeStop: (() => Promise<void>) | undefined;
+  #jest: JestTest | undefined;
 
-  private constructor(home: Home, found: Found, end: () => Promise<void>, test?: TestScope) {
+  private constructor(home: Home, found: Found, end?: () => Promise<void>, test?: TestScope) {
     const { status, env } = found;
     const ca = env['AWS_CA_BUNDLE'];
     this.home = home.root;
@@ -135,7 +138,7 @@ export class Keyspan implements AsyncDisposable {
    */
   static async at(
     home: Home,
-    end = async (): Promise<void> => undefined,
+    end?: () => Promise<void>,
     added: Readonly<Record<string, string>> = {},
   ): Promise<Keyspan> {
     const { status, variables, root } = await readVariables(home);
@@ -163,7 +166,7 @@ export class Keyspan implements AsyncDisposable {
     const runner = { pid: process.pid, wayOut: OWN_INSTALLATION };
     if (!jest) return await this.beginTestOf(runner, name);
     const test = await jest.begin((waiting) => this.beginTestOf({ ...runner, ...waiting }, name));
-    test.#beforeStop = () => jest.explainFailure(() => test.refusals());
+    test.#jest = jest;
     return test;
   }
 
@@ -171,7 +174,7 @@ export class Keyspan implements AsyncDisposable {
   async beginTestOf(runner: Runner, name: string, kind: TestKind = {}): Promise<Keyspan> {
     const test = await TestScope.begin(this.#home, { ...kind, name }, runner);
     test.defer(async () => test.warn(warnOfUnwatched(runner.pid, this.env)));
-    return new Keyspan(this.#home, this.#found, () => test.end(), test);
+    return new Keyspan(this.#home, this.#found, undefined, test);
   }
 
   /**
@@ -216,13 +219,18 @@ export class Keyspan implements AsyncDisposable {
    * @param name the HSM's id, or the letter of its zone, such as `a`
    */
   hsm(name: string): TestHsm {
-    return new TestHsm(this.#home, name, () => this.#beforeHsmsChange());
+    return new TestHsm(this.#home, name, async (change) => {
+      await this.#beforeHsmsChange();
+      await this.#test?.requiredFaults.noteChange(change);
+    });
   }
 
   /**
    * Injects a fault, which by default fires once, before the next matching call. Examples: `fault({
    * call: 'C_Sign', error: 'CKR_SESSION_HANDLE_INVALID' })`, `fault({ action: 'kms:Decrypt', error:
    * 'ThrottlingException' })` or `fault({ hsm: 'a', operation: 'encrypt', crash: true })`.
+   * On an object from `beginTest`, the fault must fire before the test ends, unless it is
+   * `optional` or you call `clearFaults`.
    */
   async fault(fault: TestFault): Promise<void> {
     const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
@@ -231,12 +239,14 @@ export class Keyspan implements AsyncDisposable {
     await this.#test?.claim();
     if (fault.hsm !== undefined) await this.#beforeHsmsChange();
     await this.#test?.deferOnce('faults', async () => ({ clearFaults: true }));
-    await callOperator(this.#home, 'FaultAdd', { hsm, rule: { ...rule, test } });
+    const isOptional = fault.optional;
+    await callOperator(this.#home, 'FaultAdd', { hsm, rule: { ...rule, test, isOptional } });
+    if (!isOptional) this.#test?.requiredFaults.noteAdded();
   }
 
   /**
-   * Lists the faults. A fault for a `call` or an `action` stays in the list after it fires, with a
-   * count in `fired`.
+   * Lists the faults, and counts in `fired` how often each has fired. Only a fault for a `call` or
+   * an `action` stays in the list when it is used up.
    */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
     return (await callOperator(this.#home, 'FaultList')).faults;
@@ -245,8 +255,8 @@ export class Keyspan implements AsyncDisposable {
   /** Removes all faults. */
   async clearFaults(): Promise<void> {
     await this.#test?.claim();
-    await this.#test?.warnOfIdleFaults();
     await callOperator(this.#home, 'FaultClear');
+    this.#test?.requiredFaults.noteCleared();
   }
 
   /**
@@ -344,12 +354,18 @@ export class Keyspan implements AsyncDisposable {
   /**
    * Closes the clients. On an object from `beginTest`, `stop` also ends the test. On an object from
    * `startKeyspan`, `stop` also stops the installation.
+   * @param outcome set `passed` to false if the test has failed or was skipped. Its faults then
+   * need not have fired. In Jest's `afterEach`, `stop` finds this out by itself
+   * @throws KeyspanError KeyspanFaultNotFired if a test's fault never fired. The test has then
+   * ended all the same
    */
-  async stop(): Promise<void> {
-    await this.#beforeStop?.();
+  async stop(outcome: { readonly passed?: boolean | undefined } = {}): Promise<void> {
+    const passed = outcome.passed !== false && !this.#jest?.hasFailed;
+    await this.#jest?.explainFailure(() => this.refusals());
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
-    await this.#end();
+    await this.#test?.end({ passed });
+    await this.#end?.();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

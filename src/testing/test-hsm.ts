@@ -8,13 +8,20 @@ import { pauseInRealTime } from './real-time.js';
 
 const POLL_MS = 20;
 
+/** @internal */
+export interface HsmChange {
+  readonly id: string;
+  readonly action: 'HsmKill' | 'HsmStop' | 'HsmPause' | 'HsmCrash' | 'HsmStart';
+}
+
 /** One HSM of the cluster, which a test can take down and bring back. */
 export class TestHsm {
   readonly #home: Home;
   readonly #name: string;
-  readonly #beforeChange: () => Promise<void>;
+  readonly #beforeChange: ((change: HsmChange) => Promise<void>) | undefined;
 
-  constructor(home: Home, name: string, beforeChange = async (): Promise<void> => undefined) {
+  /** @internal */
+  constructor(home: Home, name: string, beforeChange?: (change: HsmChange) => Promise<void>) {
     this.#beforeChange = beforeChange;
     this.#home = home;
     this.#name = name;
@@ -54,7 +61,7 @@ export class TestHsm {
   /** Kills the HSM's process, which then restarts automatically. */
   async crash(): Promise<void> {
     const { id } = await this.status();
-    await this.#beforeChange();
+    await this.#beforeChange?.({ id, action: 'HsmCrash' });
     await callOperator(this.#home, 'HsmCrash', { id });
   }
 
@@ -63,12 +70,9 @@ export class TestHsm {
     await this.#change('HsmStart', 'ACTIVE');
   }
 
-  async #change(
-    action: 'HsmKill' | 'HsmStop' | 'HsmPause' | 'HsmStart',
-    wanted: HsmState,
-  ): Promise<void> {
+  async #change(action: HsmChange['action'], wanted: HsmState): Promise<void> {
     const { id } = await this.status();
-    await this.#beforeChange();
+    await this.#beforeChange?.({ id, action });
     await callOperator(this.#home, action, { id });
     const deadline = deadlineIn(LIMITS.work_timeout_ms);
     for (let state: HsmState | undefined; state !== wanted;) {

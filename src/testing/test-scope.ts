@@ -10,9 +10,9 @@ import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
 import { readRealTime } from './real-time.js';
+import { RequiredFaults } from './required-faults.js';
 import { Turn, type Waiter } from './turn.js';
 import { orderUndo, takeStep } from './undo-steps.js';
-import { listIdleFaults } from './test-warnings.js';
 
 const CONCURRENT =
   'This call would disturb the tests that run concurrently with this one. Make the test ' +
@@ -46,6 +46,7 @@ interface Undo {
 export class TestScope {
   readonly id: number;
   readonly name: string;
+  readonly requiredFaults: RequiredFaults;
   readonly #home: Home;
   readonly #runner: Runner;
   readonly #isConcurrent: boolean;
@@ -65,6 +66,7 @@ export class TestScope {
     this.#isConcurrent = test.isConcurrent ?? false;
     this.id = id;
     this.name = test.name;
+    this.requiredFaults = new RequiredFaults(home, { id, name: test.name });
   }
 
   /** Waits while a test of another worker has claimed the installation. */
@@ -105,7 +107,6 @@ export class TestScope {
   async deferStep(step: UndoStep): Promise<void> {
     const run = async (): Promise<void> => {
       if (this.#runner.undone?.has(this.id)) return;
-      if (step.clearFaults) await this.warnOfIdleFaults();
       for (const warning of await takeStep(this.#home, this.id, step)) this.warn(warning);
     };
     this.#undo.push({ run, step });
@@ -126,11 +127,6 @@ export class TestScope {
 
   warn(warning: string | undefined): void {
     if (warning !== undefined) (this.#runner.warn ?? warnOnce)(warning);
-  }
-
-  /** Call it before the test's faults are removed. */
-  async warnOfIdleFaults(): Promise<void> {
-    for (const warning of await listIdleFaults(this.#home, this)) this.warn(warning);
   }
 
   /** An AWS client keeps the credentials of its first request, even if the variables change. */
@@ -161,11 +157,16 @@ export class TestScope {
     return [...this.#blameOtherTests(refusals), ...heading, ...entries].join('\n');
   }
 
-  /** @throws the first error, after it has undone all that it can */
-  async end(): Promise<void> {
+  /**
+   * A test that has passed so far must also have had its faults.
+   * @throws the first error, after it has undone all that it can
+   */
+  async end({ passed }: { readonly passed: boolean }): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     const errors: unknown[] = [];
+    if (passed)
+      await this.requiredFaults.requireFired().catch((error: unknown) => errors.push(error));
     const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });
     const ordered = orderUndo(this.#undo, ({ step }) => step);
     for (const undo of [...ordered.map(({ run }) => run), finish]) {

@@ -1,25 +1,7 @@
-// Signs that a test has passed without testing what it was meant to.
 import { readFileSync, realpathSync } from 'node:fs';
 import { tryOr } from '../core/fallback.js';
-import type { Home } from '../core/home-paths.js';
 import { locateSoftHsm } from '../core/pkcs11-libraries/softhsm-library.js';
 import { line } from '../core/text/printable-text.js';
-import { callOperator } from '../installation/operator-client.js';
-
-/** Describes the faults of a test that have never fired. */
-export async function listIdleFaults(
-  home: Home,
-  test: { readonly id: number; readonly name: string },
-): Promise<string[]> {
-  const { faults } = await callOperator(home, 'FaultList');
-  return faults
-    .filter((fault) => fault.test === test.id)
-    .filter((fault) => ('fired' in fault ? fault.fired === 0 : fault.seen < fault.nth))
-    .map(({ operation, seen, nth }) => {
-      const why = seen === 0 ? 'Keyspan saw no such call' : `It was due only for call ${nth}`;
-      return line`Warning: the fault for ${operation} in ${test.name} never fired. ${why}.`;
-    });
-}
 
 /**
  * Only a process that starts with the installation's variables is watched.

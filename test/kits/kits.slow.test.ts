@@ -27,7 +27,7 @@ import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
 import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
-import { SCENARIOS, type Runner } from './scenarios.js';
+import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 
 const PUPPETS = packageFile('test/kits/puppets');
 const PAGE = readFileSync(packageFile('docs/guides/test-kits.md'), 'utf8');
@@ -68,6 +68,7 @@ const outputOfFailure = (...command: Parameters<typeof outputIn>): Promise<strin
 const KIT_SCENARIOS = [
   ...sample(Object.entries(SCENARIOS), 1),
   ...sample(Object.entries(PROTOCOL_SCENARIOS), 1),
+  IDLE_FAULTS,
 ];
 
 function runScenarios(runner: Runner, scenarios = KIT_SCENARIOS): void {
@@ -91,7 +92,7 @@ describe('keyspan/testing', () => {
       folder: top,
       env: { ...process.env, PUPPET_OPTIONS: options },
     }),
-    Object.entries(SCENARIOS),
+    [...Object.entries(SCENARIOS), IDLE_FAULTS],
   );
 });
 
@@ -139,7 +140,10 @@ describe('the Python kit', () => {
       'test_fixtures.py',
     ];
     const output = await outputOfFailure(folder, pytest, { PATH, AWS_CONFIG_FILE });
-    expect(output).toContain('1 failed, 5 passed, 2 errors');
+    expect(output).toContain('1 failed, 8 passed, 3 errors');
+    expect(output.match(/(?<=^The fault for .*::)\w+(?= never fired)/gm)).toEqual([
+      'test_fails_for_its_fault',
+    ]);
     const reported = [...output.matchAll(/refused during this test:\n.*\n.*alias\/(\w+)/g)];
     expect(reported.map(([, phase]) => phase)).toEqual(['setup', 'teardown', 'call']);
   });
@@ -276,6 +280,16 @@ describe('the Java kit', () => {
     const output = await outputIn(folder, ['java', 'Agent.java', ...job], env);
     expect(output).toContain('kit --protocol=1');
     expect(output).not.toContain('--share');
+  });
+
+  test('fails a class whose fault never fired, if all its tests passed', MANY_STEPS, async () => {
+    const command = [...mvn, 'surefire:test', '-Dtest=ClassFault*'];
+    const output = await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
+    const blamed = output.match(/(?<=The fault for kms:Sign in )\w+(?= never fired)/g);
+    expect([...new Set(blamed)]).toEqual(['ClassFaultUnused']);
+    expect(output).toMatch(
+      /Tests run: \d+, Failures: 1, Errors: 1, Skipped: 2\n.*\n.*\n.*BUILD FAILURE/,
+    );
   });
 
   test('keeps the classes of one JVM apart', MANY_STEPS, async () => {

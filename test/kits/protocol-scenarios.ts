@@ -23,7 +23,7 @@ async function ignoresNewFields(runner: Runner, keyspan: string): Promise<void> 
   const test = await run.next();
   expect(await test.ask('account')).toMatch(/^http:/);
   expect(await test.ask('token')).toContain(' test_');
-  await test.ask('fault action kms:Encrypt ThrottlingException 1');
+  await test.ask('fault action kms:Encrypt ThrottlingException 1 optional');
   expect(await test.ask('fired')).toBe('0');
   test.pass();
   expect(await run.ended).toMatchObject({ code: 0 });

@@ -38,6 +38,10 @@ export class Puppet {
   fail(): void {
     this.#socket.end('fail\n');
   }
+
+  skip(): void {
+    this.#socket.end('skip\n');
+  }
 }
 
 export interface Launch {

@@ -107,7 +107,7 @@ async function disturbs(test: Puppet): Promise<void> {
   expect(await test.ask('fired')).toBe('1');
   await test.ask('clear-faults');
   await root.encrypt(letter);
-  await test.ask('fault action kms:ListKeys ThrottlingException 9');
+  await test.ask('fault action kms:ListKeys ThrottlingException 9 optional');
   await test.ask('fault call C_Login CKR_DEVICE_ERROR 9');
   expect(useToken(await test.ask('pkcs11'), '--list-objects')).toContain('CKR_DEVICE_ERROR');
 }
@@ -185,7 +185,7 @@ async function joins(runner: Runner, keyspan: string): Promise<void> {
   const run = new PuppetRun({ ...launch, command: [...around, ...launch.command] }, 1);
   const test = await run.next();
   expect(await test.ask('aws')).toContain(' eu-west-1 ');
-  await test.ask('fault action kms:Encrypt ThrottlingException 1');
+  await test.ask('fault action kms:Encrypt ThrottlingException 1 optional');
   test.pass();
   expect(await run.ended).toMatchObject({ code: 0 });
   await expectNoLeftovers(run);
@@ -210,6 +210,43 @@ async function explainsAFailedStart(runner: Runner): Promise<void> {
   expect(output).toContain('The PIN of --token ');
   await expectNoLeftovers(run);
 }
+
+async function requiresFaults(runner: Runner): Promise<void> {
+  const run = new PuppetRun(runner('--hsms 2 --token app:1234', 1), 5);
+  const inject = async (action: string, mark = ''): Promise<Puppet> => {
+    const test = await run.next();
+    await test.ask(`fault action kms:${action} ThrottlingException 9 ${mark}`.trim());
+    return test;
+  };
+  (await inject('Sign')).pass();
+  (await inject('Verify', 'optional')).pass();
+  (await inject('Decrypt')).skip();
+  const cleared = await inject('Encrypt');
+  await cleared.ask('clear-faults');
+  cleared.pass();
+  const fired = await inject('ListKeys');
+  await expect(listKeys(await connect(fired))).rejects.toThrow('injected');
+  fired.pass();
+  const { code, output } = await run.ended;
+  expect([code, output]).toEqual([1, expect.stringMatching(/kms:Sign in .* never fired/)]);
+  expect(output).not.toMatch(/The fault for (?!kms:Sign)/);
+
+  await step('a failed test keeps its own error', async () => {
+    const failing = new PuppetRun(runner('--hsms 2 --token app:1234', 1), 1);
+    const test = await failing.next();
+    await test.ask('fault action kms:Sign ThrottlingException 1');
+    test.fail();
+    const ended = await failing.ended;
+    expect(ended).toMatchObject({ code: 1, output: expect.stringContaining('told to fail') });
+    expect(ended.output).not.toContain('The fault for');
+  });
+}
+
+/** Each kit must tell its engine a test's result, so this scenario is in no sample. */
+export const IDLE_FAULTS: [string, (runner: Runner, keyspan: string) => Promise<void>] = [
+  'fails a passing test whose fault never fired, unless that is optional or cleared',
+  requiresFaults,
+];
 
 export const SCENARIOS: Readonly<
   Record<string, (runner: Runner, keyspan: string) => Promise<void>>

@@ -11,7 +11,7 @@ import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS, step } from '../support/step.js';
-import { SCENARIOS, type Runner } from './scenarios.js';
+import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 import { UnpackedTarball } from './vitest-project.js';
 
 const VITEST = 'node_modules/vitest/vitest.mjs';
@@ -69,7 +69,7 @@ const runPuppets =
   };
 
 describe('like every kit, it', () => {
-  for (const [title, scenario] of sample(Object.entries(SCENARIOS), 1)) {
+  for (const [title, scenario] of [...sample(Object.entries(SCENARIOS), 1), IDLE_FAULTS]) {
     test(title, MANY_STEPS, () => scenario(runPuppets('forks'), tarball.command));
   }
   const [, [sharing, share]] = Object.entries(SCENARIOS);
@@ -116,13 +116,15 @@ test.for(sample(VERSIONS, 2))(
         containing(new RegExp(`refused during this test:\\n.*\\n.*alias/attempt-${attempt}`)),
       ),
       'creates a key on one of two HSMs': containing(/must be stored on two HSMs/),
+      'has a fault that never fires': containing(/The fault for kms:Sign in .* never fired/),
+      'is not made to fail by its fault': containing(/Expect test to fail/),
       'cannot kill an HSM': disturbing,
       'cannot move the clock': disturbing,
       'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
       'fails beside another test': containing(/DescribeKey.*\(may be from another test\)/),
     });
     expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
-    expect(stderr).toMatch(/the fault for kms:Sign in .* never fired/);
+    expect(stderr).not.toContain('kms:Verify');
     expect(stderr.match(/(?<=the empty account of .* > )[\w ]+/g)).toEqual(['ignores its account']);
     expect(stderr).toContain('the teardown is broken');
   },

@@ -34,7 +34,10 @@ console.log('tested with', Plaintext.length, 'bytes');
 const JEST_FAILURES = `
 const describeKey = async (alias) => (await keyspan.client()).kms.describeKey(alias);
 test('expects a refusal', () => expect(describeKey('alias/expected')).rejects.toThrow(/expected/), 60_000);
-test('fails', () => describeKey('alias/unexpected'), 60_000);
+const inject = () => keyspan.fault({ action: 'kms:Sign', drop: true });
+test('fails', () => inject().then(() => describeKey('alias/unexpected')), 60_000);
+test('has a fault that never fires', inject, 60_000);
+test.failing('is meant to fail', () => inject().then(() => describeKey('alias/none')), 60_000);
 describe('with a short hook', () => {
   let other;
   beforeEach(async () => {
@@ -231,6 +234,20 @@ describe('a program', () => {
     expect(output).not.toContain('alias/expected');
   });
 
+  test('using node:test fails for a fault that never fired, if the test has passed', async () => {
+    const project = newProject();
+    const body = `import { test } from 'node:test';
+      ${NODE_HOOKS}
+      const inject = (action) => keyspan.fault({ action, drop: true });
+      test('passes', () => inject('kms:Sign'));
+      test('is skipped', (t) => inject('kms:Decrypt').then(() => t.skip()));
+      test('fails', () => inject('kms:Verify').then(() => Promise.reject(new Error('its own'))));`;
+    writeFileSync(join(project, 'faults.test.mjs'), body);
+    const output = await outputIn(project, ['node', 'faults.test.mjs'], ONE_HSM).catch(String);
+    expect(output).toMatch(/kms:Sign in passes never fired[^]*its own[^]*fail 2\n.*\n.*skipped 1/);
+    expect(output).not.toContain('kms:Verify');
+  });
+
   test('undoes what a test changed', async () => {
     const project = newProject();
     writeFileSync(join(project, 'undone.test.mjs'), SNAPSHOTS);
@@ -275,7 +292,7 @@ describe('a program', () => {
       test('x', async () => {
         const { kms } = await keyspan.client();
         await kms.createKey();
-        await keyspan.fault({ action: 'kms:CreateKey', error: 'ThrottlingException' });
+        await keyspan.fault({ action: 'kms:CreateKey', error: 'ThrottlingException', optional: true });
       }, 60_000);`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);
@@ -288,7 +305,11 @@ describe('a program', () => {
       results.assertionResults.map(({ failureMessages }) => failureMessages.join('\n')),
     ).toEqual([
       '',
-      expect.stringMatching(/Keyspan refused during this test:\n.*\n.*alias\/unexpected/),
+      expect.stringMatching(
+        /Keyspan refused during this test:\n.*\n.*alias\/unexpected(?![^]*never fired)/,
+      ),
+      expect.stringMatching(/The fault for kms:Sign in .* never fired/),
+      '',
       expect.stringMatching(/^This test could not begin\. It waited .* for a slow test .*separate/),
       '',
     ]);

@@ -80,7 +80,7 @@ describe("a dead test's changes are undone", () => {
     const dead = await keyspan.beginTestOf(runner, 'dead');
     const waiting = await keyspan.beginTestOf({ pid: process.pid }, 'waiting', { isGroup: true });
     await dead.hsm('b').stop();
-    const faulting = waiting.fault({ action: 'kms:Sign', delay: 1 });
+    const faulting = waiting.fault({ action: 'kms:Sign', delay: 1, optional: true });
     await kill();
     await faulting;
     expect(await readState()).toEqual({ ...before, faults: ['kms:Sign'] });

@@ -15,9 +15,7 @@ afterAll(() => keyspan.stop());
 /** Its tests give up at once where they would have to wait. */
 const OTHER_WORKER = { pid: 1, gone: AbortSignal.abort() };
 
-test('the end of a test clears only its own faults, and warns that they never fired', async () => {
-  const warnings: string[] = [];
-  const runner = { pid: process.pid, warn: (warning: string) => warnings.push(warning) };
+test('the end of a test clears and judges only its own faults', async () => {
   const addFaults = async (owner: Keyspan, nth: number): Promise<void> => {
     await owner.fault({ action: 'kms:Sign', nth, drop: true });
     for (const hsm of ['a', 'next'])
@@ -25,30 +23,15 @@ test('the end of a test clears only its own faults, and warns that they never fi
     await owner.fault({ hsm: 'daemon', operation: 'backup.begun', nth, drop: true });
   };
   const listFaults = async (): Promise<number[]> => (await keyspan.faults()).map(({ nth }) => nth);
-  await using parent = await keyspan.beginTestOf(runner, 'parent');
+  await using parent = await keyspan.beginTest('parent');
   // the first backup may begin at any time, and must not use up its fault
   await addFaults(parent, 11);
-  const child = await keyspan.beginTestOf(runner, 'child');
+  const child = await keyspan.beginTest('child');
   await addFaults(child, 12);
-  await child.stop();
+  await expect(child.stop()).rejects.toThrow(/^(?:The fault for .* in child never fired.*\n){4}If/);
   expect(await listFaults()).toEqual([11, 11, 11, 11]);
-  expect(warnings).toContain(
-    'Warning: the fault for kms:Sign in child never fired. Keyspan saw no such call.',
-  );
-  expect(warnings.join()).not.toContain('parent');
-  await parent.stop();
+  await parent.stop({ passed: false });
   expect(await listFaults()).toEqual([]);
-});
-
-test('only a fault that has not fired gets a warning, even if the test clears it', async () => {
-  const warnings: string[] = [];
-  const runner = { pid: process.pid, warn: (warning: string) => warnings.push(warning) };
-  await using own = await keyspan.beginTestOf(runner, 'own');
-  await own.fault({ action: 'kms:ListKeys', delay: 1 });
-  await own.fault({ action: 'kms:ListAliases', delay: 1, nth: 2 });
-  await Promise.all([new KMS(own.aws).listKeys(), new KMS(own.aws).listAliases()]);
-  await own.clearFaults();
-  expect(warnings).toEqual([expect.stringMatching(/kms:ListAliases .* only for call 2\.$/)]);
 });
 
 test("a refusal is marked if it may be another worker's", async () => {

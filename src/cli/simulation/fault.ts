@@ -98,11 +98,10 @@ async function addFault(options: FaultOptions): Promise<number> {
 function formatFault(fault: PlacedFault | ApplicationFault): string {
   const { id, hsm, operation, seen } = fault;
   const place = hsm === APPLICATION ? '' : ` on ${hsm}`;
-  const fired = 'fired' in fault ? ` Times fired: ${fault.fired}.` : '';
   return [
     line`Fault ${id}, for ${operation}${place}`,
     line`  It ${describeFault(fault)}.`,
-    line`  Matching calls so far: ${seen}.${fired}`,
+    line`  Matching calls so far: ${seen}. Times fired: ${fault.fired}.`,
   ].join('\n');
 }
 

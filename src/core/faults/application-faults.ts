@@ -19,7 +19,6 @@ export type ApplicationRule = FaultRule<ApplicationAction>;
 
 export interface ApplicationFault extends Listed<ApplicationAction> {
   readonly hsm: typeof APPLICATION;
-  readonly fired: number;
 }
 
 export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');

@@ -22,6 +22,8 @@ export interface FaultRule<Action = FaultAction> {
   readonly action: Action;
   /** the running test whose end removes it */
   readonly test?: number | undefined;
+  /** whether that test may pass although it has never fired */
+  readonly isOptional?: boolean | undefined;
 }
 
 /** Whether a rule stays when one test's rules are cleared. Without a test, none stays. */
@@ -39,9 +41,15 @@ export interface Listed<Action> extends FaultRule<Action> {
   readonly id: number;
   /** how many operations it has matched */
   readonly seen: number;
+  readonly fired: number;
 }
 
 export type ListedFault = Listed<FaultAction>;
+
+const toListed = <Action>({ rule, ...counts }: Armed<Action>): Listed<Action> => ({
+  ...rule,
+  ...counts,
+});
 
 const matches = (pattern: string, operation: string): boolean =>
   pattern.endsWith('*') ? operation.startsWith(pattern.slice(0, -1)) : pattern === operation;
@@ -66,13 +74,12 @@ export class FaultRules<Action = FaultAction> {
 
   /** Lists the pending rules. */
   list(): Listed<Action>[] {
-    return this.#armed.map(({ id, rule, seen }) => ({ ...rule, id, seen }));
+    return this.#armed.map(toListed);
   }
 
-  /** Also lists those that are used up, and says how often each has fired. */
-  listAll(): (Listed<Action> & { readonly fired: number })[] {
-    const all = [...this.#spent, ...this.#armed].sort((a, b) => a.id - b.id);
-    return all.map(({ rule, ...counts }) => ({ ...rule, ...counts }));
+  /** Also lists those that are used up. */
+  listAll(): Listed<Action>[] {
+    return [...this.#spent, ...this.#armed].sort((a, b) => a.id - b.id).map(toListed);
   }
 
   /** Whether a pending rule passes the test. */
@@ -114,11 +121,10 @@ export class FaultRules<Action = FaultAction> {
     // count only the rule that fires, so that one shadowed by an earlier rule still triggers
     // `times` times
     match.fired += 1;
-    const { id, rule, seen, fired } = match;
-    if (fired >= rule.times) {
+    if (match.fired >= match.rule.times) {
       this.#armed = this.#armed.filter((other) => other !== match);
       this.#spent = [...this.#spent, match].slice(-LIMITS.faults_max);
     }
-    return { ...rule, id, seen };
+    return toListed(match);
   }
 }

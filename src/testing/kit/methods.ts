@@ -48,6 +48,7 @@ const FAULT = {
   error: optional(text({ max: 128 })),
   drop: optional(flag),
   crash: optional(flag),
+  optional: optional(flag),
 };
 const CALLER = object({ who: text({ max: 2_048 }), account: optional(text({ max: 12 })) });
 const TEST = object({ name: text({ min: 0, max: 1 << 20 }), group: optional(flag) });
@@ -98,11 +99,8 @@ const METHODS: Readonly<Record<string, Method>> = {
     return keyspan.fault(Object.fromEntries(given));
   }),
   faults: method(none, async (keyspan) => {
-    const faults = (await keyspan.faults()).map((fault) => {
-      const { operation, seen } = fault;
-      return { operation, seen, fired: 'fired' in fault ? fault.fired : 0 };
-    });
-    return { faults };
+    const faults = await keyspan.faults();
+    return { faults: faults.map(({ operation, seen, fired }) => ({ operation, seen, fired })) };
   }),
   clearFaults: method(none, (keyspan) => keyspan.clearFaults()),
   refusals: method(none, async (keyspan) => ({ text: await keyspan.refusals() })),
@@ -172,7 +170,7 @@ export class KitMethods {
 
   async #close(): Promise<void> {
     for (const test of [...this.#tests.values()].reverse())
-      await test.stop().catch(() => undefined);
+      await test.stop({ passed: false }).catch(() => undefined);
     const closingLine = await this.#takeClosingLine();
     if (closingLine !== undefined) note(closingLine);
     await this.#installation.keyspan.stop();
@@ -200,11 +198,11 @@ export class KitMethods {
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };
       }),
-      end: method(none, async (keyspan) => {
+      end: method(object({ passed: optional(flag) }), async (keyspan, outcome) => {
         const [id] = [...this.#tests].find(([, test]) => test === keyspan) ?? [];
         if (id === undefined) throw new KeyspanError('KeyspanUsage', 'end needs a "test".');
         this.#tests.delete(id);
-        await keyspan.stop();
+        await keyspan.stop(outcome);
       }),
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
       closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),

@@ -1,5 +1,5 @@
 // Reads and amends vitest's descriptions of files, suites and tests.
-import type { RunnerTask, RunnerTestSuite, TestError } from 'vitest';
+import type { RunnerTask, RunnerTestCase, RunnerTestSuite, TestError } from 'vitest';
 
 /** The task and the suites around it, outermost first. The file is not among them. */
 const listLineage = (task: RunnerTask): RunnerTask[] =>
@@ -19,6 +19,10 @@ export function isFollowedByTest(task: RunnerTask): boolean {
   const next = tasks[tasks.indexOf(task) + 1];
   return !shuffle && !isConcurrent(task) && next?.type === 'test' && next.mode === 'run';
 }
+
+/** Whether a test that has no error counts as passed. An error would make `test.fails` pass. */
+export const canPass = ({ fails, result }: RunnerTestCase): boolean =>
+  !fails && result?.state !== 'skip';
 
 /** The suite, and all suites inside it. */
 export const listSuites = (suite: RunnerTestSuite): RunnerTestSuite[] => [

@@ -3,7 +3,14 @@ import { explainEndedDaemon } from '../ended-daemon.js';
 import type { Keyspan } from '../keyspan.js';
 import { pauseInRealTime } from '../real-time.js';
 import type { Runner } from '../test-scope.js';
-import { appendToError, formatName, isConcurrent, isFollowedByTest, listSuites } from './tasks.js';
+import {
+  appendToError,
+  canPass,
+  formatName,
+  isConcurrent,
+  isFollowedByTest,
+  listSuites,
+} from './tasks.js';
 
 /** The kit's hooks wait for other workers, and have deadlines of their own. */
 export const NO_TIMEOUT = 0;
@@ -90,7 +97,7 @@ export class TestFile {
     if (!test) return;
     await this.#change(async () => {
       try {
-        await test.stop();
+        await test.stop({ passed: !error && canPass(task) });
       } finally {
         // this saves half of the kit's time for most tests
         if (!isFollowedByTest(task)) await this.#beginHooks();

@@ -80,7 +80,7 @@ describe('a healthy cluster', () => {
       const when = '--operation insert --when after --nth 3 --times 2';
       const { id } = await json(`fault add --hsm ${hsm} ${when} ${options}`);
       const rule = { operation: 'insert', when: 'after', nth: 3, times: 2, action };
-      expect(await json('fault list')).toEqual([{ ...rule, id, hsm, seen: 0 }]);
+      expect(await json('fault list')).toEqual([{ ...rule, id, hsm, seen: 0, fired: 0 }]);
       expect(await text('fault list')).toBe(
         `Fault ${id}, for insert on ${hsm}\n` +
           `  It fires 2 times, from call number 3, and ${shown}, after the work is done.\n` +

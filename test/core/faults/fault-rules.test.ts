@@ -64,8 +64,8 @@ test('the list shows pending rules and their matches until they are cleared', ()
   expect(second).not.toBe(first);
   faults.take('encrypt', 'before');
   expect(faults.list()).toEqual([
-    { ...rule({ nth: 5 }), id: first, seen: 1 },
-    { ...rule({ operation: 'insert' }), id: second, seen: 0 },
+    { ...rule({ nth: 5 }), id: first, seen: 1, fired: 0 },
+    { ...rule({ operation: 'insert' }), id: second, seen: 0, fired: 0 },
   ]);
   faults.clear();
   expect(faults.list()).toEqual([]);

@@ -223,11 +223,15 @@ class Keyspan:
         delay: int | None = None,
         drop: bool = False,
         crash: bool = False,
+        optional: bool = False,
     ) -> None:
-        """Injects a fault, with the options of `keyspan fault add`. `delay` is in milliseconds."""
+        """Injects a fault, with the options of `keyspan fault add`. `delay` is in milliseconds.
+
+        The test fails if the fault never fires, unless it is `optional` or has been cleared.
+        """
         place = {"call": call, "action": action, "hsm": hsm, "operation": operation}
         effect = {"error": error, "delay": delay, "drop": drop, "crash": crash}
-        self._call("fault", when=when, nth=nth, times=times, **place, **effect)
+        self._call("fault", when=when, nth=nth, times=times, optional=optional, **place, **effect)
 
     def faults(self) -> list[Fault]:
         faults = self._call("faults")["faults"]
@@ -248,18 +252,22 @@ class Keyspan:
         """Says how many requests AWS would have refused, if any. Otherwise `close` prints that."""
         return str(self._engine.call("closingLine")["text"])
 
-    def close(self) -> None:
-        """Ends the test, or else leaves the installation, which stops if nothing else uses it."""
+    def close(self, *, passed: bool = True) -> None:
+        """Ends the test, or else leaves the installation, which stops if nothing else uses it.
+
+        If the test has `passed`, this raises KeyspanError for a fault that never fired.
+        """
+        __tracebackhide__ = True
         if self._test is None:
             self._engine.close()
         else:
-            self._call("end")
+            self._call("end", passed=passed)
 
     def __enter__(self) -> Keyspan:
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self.close()
+    def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
+        self.close(passed=kind is None)
 
 
 def start(*options: str) -> Keyspan:

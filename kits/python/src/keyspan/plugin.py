@@ -61,6 +61,9 @@ class _Run:
         self._started: Keyspan | KeyspanError | None = None
         self._ending = contextlib.ExitStack()
         self._name = self._refused = ""
+        self._reports: list[pytest.TestReport] = []
+        #: why the test must fail, although its code has passed
+        self._idle_faults = ""
         self._closing_lines: list[str] = []
         self.test: Keyspan | None = None
 
@@ -82,9 +85,20 @@ class _Run:
             self._ending.close()
         finally:
             self._ending.enter_context(installation.root.environment())
-        self.test = self._ending.enter_context(installation.begin_test(self._name))
-        self._ending.callback(setattr, self, "test", None)
+        self.test = installation.begin_test(self._name)
+        self._ending.callback(self._end, self.test)
         return self.test
+
+    def _end(self, test: Keyspan) -> None:
+        self.test = None
+        was_called = any(report.when == "call" for report in self._reports)
+        try:
+            test.close(passed=was_called and all(report.passed for report in self._reports))
+        except KeyspanError as error:
+            if error.code != "KeyspanFaultNotFired":
+                raise
+            # wider fixtures may still have to be torn down
+            self._idle_faults = str(error)
 
     def _list_refusals(self) -> str:
         # the test's own failure matters more than one of Keyspan
@@ -95,6 +109,7 @@ class _Run:
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         self._name, self._refused = item.nodeid, ""
+        self._reports, self._idle_faults = [], ""
         if "keyspan_session" in getattr(item, "fixturenames", ()):
             self.begin(self.start())
 
@@ -108,10 +123,13 @@ class _Run:
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_teardown(self) -> None:
         self._ending.close()
+        if self._idle_faults:
+            pytest.fail(self._idle_faults, pytrace=False)
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(self) -> Generator[None, Any, None]:
         report = (yield).get_result()
+        self._reports.append(report)
         if report.failed and (refusals := self._list_refusals()):
             report.sections.append(("Keyspan", refusals))
             # JUnit reports and --show-capture=no leave out the report's sections

@@ -22,9 +22,9 @@ const COLUMNS: readonly Column<Fault>[] = [
   { title: 'State', cell: (fault) => <Progress fault={fault} /> },
 ];
 
-/** An HSM forgets a fault that is used up, and does not say how often one has fired. */
+/** An HSM forgets a fault that is used up. */
 function Progress({ fault }: { fault: Fault }) {
-  const fired = 'fired' in fault ? fault.fired : 0;
+  const { fired } = fault;
   if (fired >= fault.times) return <Mark tone="yes">Used up</Mark>;
   return <Mark tone="warn">{fired > 0 ? `Fired ${fired} of ${fault.times}` : 'Armed'}</Mark>;
 }

@@ -24,25 +24,26 @@ const listVerbs = (keyspan) => ({
   advance: (days) => seconds(keyspan.clock.advance(`${days}d`)),
   set: (time) => seconds(keyspan.clock.set(new Date(time * 1000))),
   reset: () => seconds(keyspan.clock.reset()),
-  fault: (kind, name, error, times) => keyspan.fault({ [kind]: name, error, times: Number(times) }),
+  fault: (kind, name, error, ...[times, mark]) =>
+    keyspan.fault({ [kind]: name, error, times: Number(times), optional: mark === 'optional' }),
   fired: async () => (await keyspan.faults()).reduce((sum, { fired }) => sum + fired, 0),
   'clear-faults': () => keyspan.clearFaults(),
 });
 
-/** @returns whether the test passes */
+/** @returns how the test ends: `pass`, `fail` or `skip` */
 export async function obey(keyspan) {
   const socket = connect(Number(process.env.PUPPET_PORT), '127.0.0.1');
   for await (const line of createInterface(socket)) {
-    if (line === 'fail') {
+    if (line === 'fail' || line === 'skip') {
       socket.destroy();
-      return false;
+      return line;
     }
     const [verb, ...words] = line.split(' ');
     const answer = Promise.resolve(listVerbs(keyspan)[verb](...words));
     socket.write(`${await answer.catch(({ code, message }) => `${code}: ${message}`)}\n`);
   }
   socket.destroy();
-  return true;
+  return 'pass';
 }
 
 /** The options of the command line in PUPPET_OPTIONS, as the library takes them. */

@@ -7,15 +7,18 @@ import { obey, readOptions } from './obey.mjs';
 const [library, workers] = process.argv.slice(2);
 const { connectKeyspan, shareKeyspan } = await import(library);
 
+function fail(text) {
+  process.stdout.write(`${text}\n`);
+  process.exitCode = 1;
+}
+
 if (workers === undefined) {
   const installation = await connectKeyspan();
   for (let number = 0; number < Number(process.env.PUPPET_TESTS); number += 1) {
     const keyspan = await installation.beginTest(`obeys ${number}`);
-    if (!(await obey(keyspan))) {
-      process.stdout.write(`${await keyspan.refusals()}\n`);
-      process.exitCode = 1;
-    }
-    await keyspan.stop();
+    const ending = await obey(keyspan);
+    if (ending === 'fail') fail(`told to fail\n${await keyspan.refusals()}`);
+    await keyspan.stop({ passed: ending === 'pass' }).catch(({ message }) => fail(message));
   }
 } else {
   const release = await shareKeyspan(readOptions());

@@ -56,7 +56,32 @@ def test_all_fixtures_find_keyspan(early_endpoint, module_endpoint, keyspan):
 
 class TestWithItsOwnFixture:
     def test_ends_before_that(self, undisturbed_teardown, keyspan):
+        keyspan.fault(action="kms:Sign", drop=True, optional=True)
+
+
+class TestWithARequiredFault:
+    def test_fails_for_its_fault(self, undisturbed_teardown, keyspan):
         keyspan.fault(action="kms:Sign", drop=True)
+
+
+@pytest.fixture
+def late_request(keyspan):
+    yield
+    keyspan.client("kms").list_keys()
+
+
+def test_has_a_fault_that_fires_in_teardown(late_request, keyspan):
+    keyspan.fault(action="kms:ListKeys", delay=1)
+
+
+def test_keeps_its_own_error_in_a_block(keyspan_session):
+    def fail():
+        with keyspan_session.begin_test("block") as test:
+            test.fault(action="kms:Sign", drop=True)
+            raise LookupError
+
+    with pytest.raises(LookupError):
+        fail()
 
 
 def test_bad_values_are_refused(keyspan):

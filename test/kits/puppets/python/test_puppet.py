@@ -22,7 +22,8 @@ def perform(keyspan, verb, *words):
     if verb == "hsm":
         return getattr(keyspan.hsm(words[0]), words[1])()
     if verb == "fault":
-        return keyspan.fault(**{words[0]: words[1]}, error=words[2], times=int(words[3]))
+        target = {words[0]: words[1]}
+        return keyspan.fault(**target, error=words[2], times=int(words[3]), optional=len(words) > 4)
     if verb == "set":
         return keyspan.clock.set(datetime.fromtimestamp(int(words[0]), timezone.utc)).timestamp()
     return {
@@ -48,7 +49,9 @@ def test_obeys(keyspan, number):
     address = ("127.0.0.1", int(os.environ["PUPPET_PORT"]))
     with socket.create_connection(address) as connection, connection.makefile() as lines:
         for line in lines:
-            assert line != "fail\n"
+            assert line != "fail\n", "told to fail"
+            if line == "skip\n":
+                pytest.skip("told to skip")
             try:
                 answer = perform(keyspan, *line.split())
             except KeyspanError as error:

@@ -68,6 +68,7 @@ func perform(ks *keyspan.Keyspan, verb string, words []string) any {
 		target := map[string]string{words[0]: words[1]}
 		ks.Fault(keyspan.Fault{
 			Call: target["call"], Action: target["action"], Error: words[2], Times: number(words[3]),
+			Optional: len(words) > 4,
 		})
 	case "fired":
 		fired := 0
@@ -107,6 +108,9 @@ func TestObeys(t *testing.T) {
 			for lines := bufio.NewScanner(connection); lines.Scan(); {
 				if lines.Text() == "fail" {
 					t.Fatal("told to fail")
+				}
+				if lines.Text() == "skip" {
+					t.Skip("told to skip")
 				}
 				fmt.Fprintln(connection, answer(ks, strings.Fields(lines.Text())))
 			}

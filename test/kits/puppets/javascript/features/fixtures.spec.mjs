@@ -59,6 +59,15 @@ test('has a fault that never fires', async ({ keyspan }) => {
   await keyspan.fault({ action: 'kms:Sign', error: 'ThrottlingException' });
 });
 
+test('is skipped before its fault fires', async ({ keyspan, skip }) => {
+  await keyspan.fault({ action: 'kms:Verify', error: 'ThrottlingException' });
+  skip();
+});
+
+test.fails('is not made to fail by its fault', async ({ keyspan }) => {
+  await keyspan.fault({ action: 'kms:Verify', error: 'ThrottlingException' });
+});
+
 describe.concurrent('concurrently', () => {
   let fail;
   const failed = new Promise((resolve) => (fail = resolve));

@@ -61,6 +61,11 @@ public final class Fault {
     return with("crash", true);
   }
 
+  /** Lets the test pass even if the fault never fires. */
+  public Fault optional() {
+    return with("optional", true);
+  }
+
   private Fault with(String name, Object value) {
     Fault changed = new Fault();
     changed.params.putAll(params);

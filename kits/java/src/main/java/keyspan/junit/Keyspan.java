@@ -20,6 +20,7 @@ public final class Keyspan implements AutoCloseable {
 
   private final Engine engine;
   private final Long test;
+  private volatile boolean mayHavePassed = true;
 
   /** The settings for a client of the AWS SDK. */
   public record Aws(URI endpoint, String region, String accessKeyId, String secretAccessKey) {}
@@ -167,7 +168,10 @@ public final class Keyspan implements AutoCloseable {
     return new Clock();
   }
 
-  /** Injects a fault until the test ends. */
+  /**
+   * Injects a fault until the test ends. The test fails if the fault never fires, unless it is
+   * {@link Fault#optional} or has been cleared.
+   */
   public void fault(Fault fault) {
     call("fault", fault.params);
   }
@@ -185,14 +189,27 @@ public final class Keyspan implements AutoCloseable {
     return call("refusals", Map.of()).getString("text");
   }
 
-  /** Ends the test, or else leaves the installation, which stops if nothing else uses it. */
+  /**
+   * Ends the test, and throws if one of its faults never fired. Without a test, it leaves the
+   * installation, which stops if nothing else uses it.
+   */
   @Override
   public void close() {
     if (test == null) {
       engine.close();
-    } else {
-      call("end", Map.of());
+      return;
     }
+    try {
+      call("end", Map.of("passed", mayHavePassed));
+    } catch (KeyspanException error) {
+      BuildTool.explain(error.getMessage());
+      throw error;
+    }
+  }
+
+  /** Notes that the test has failed or was skipped, so its faults need not have fired. */
+  void excuseFaults() {
+    mayHavePassed = false;
   }
 
   /** One HSM of the cluster. It is back in service when the test has ended. */

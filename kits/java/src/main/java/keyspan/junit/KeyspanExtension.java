@@ -3,6 +3,8 @@ package keyspan.junit;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
@@ -16,6 +18,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
 import org.junit.jupiter.api.extension.TestInstanceFactoryContext;
 import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
+import org.junit.jupiter.api.extension.TestWatcher;
 import org.junit.platform.commons.support.AnnotationSupport;
 
 /** The JUnit 5 extension behind {@link KeyspanTest}. */
@@ -24,6 +27,7 @@ public final class KeyspanExtension
         BeforeAllCallback,
         BeforeEachCallback,
         AfterEachCallback,
+        TestWatcher,
         InvocationInterceptor,
         ParameterResolver {
   private static final Namespace NAMESPACE = Namespace.create(KeyspanExtension.class);
@@ -69,9 +73,14 @@ public final class KeyspanExtension
       if (test != null) {
         // the test may have selected another account
         useInstallation(context);
-        context.getExecutionException().ifPresent(failure -> explain(failure, test, context));
+        context.getExecutionException().ifPresent(failure -> noteFailure(failure, test, context));
       }
     }
+  }
+
+  @Override
+  public void testDisabled(ExtensionContext context, Optional<String> reason) {
+    excuseGroups(context);
   }
 
   @Override
@@ -126,10 +135,31 @@ public final class KeyspanExtension
       try {
         return call.proceed();
       } catch (Throwable failure) {
-        explain(failure, test, context);
+        noteFailure(failure, test, context);
         throw failure;
       }
     }
+  }
+
+  /** The failure may also be an assumption's, which skips the test. */
+  private static void noteFailure(Throwable failure, Keyspan test, ExtensionContext context) {
+    test.excuseFaults();
+    excuseGroups(context);
+    explain(failure, test, context);
+  }
+
+  /** A fault of {@code @BeforeAll} may have been meant for the test that has not run to its end. */
+  private static void excuseGroups(ExtensionContext context) {
+    listLineage(context)
+        .filter(outer -> outer.getTestMethod().isEmpty())
+        .map(outer -> outer.getStore(NAMESPACE).get(outer.getUniqueId(), Group.class))
+        .filter(Objects::nonNull)
+        .forEach(group -> group.keyspan().excuseFaults());
+  }
+
+  /** Lists a context and those around it, innermost first. */
+  private static Stream<ExtensionContext> listLineage(ExtensionContext context) {
+    return Stream.iterate(context, Objects::nonNull, inner -> inner.getParent().orElse(null));
   }
 
   private static void explain(Throwable failure, Keyspan test, ExtensionContext context) {
@@ -154,7 +184,7 @@ public final class KeyspanExtension
 
   private static Keyspan useInstallation(ExtensionContext context) {
     List<String> options =
-        Stream.iterate(context, one -> one != null, one -> one.getParent().orElse(null))
+        listLineage(context)
             .flatMap(
                 one ->
                     AnnotationSupport.findAnnotation(one.getTestClass(), KeyspanTest.class)

@@ -1,4 +1,5 @@
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
@@ -28,7 +29,8 @@ abstract class Puppet {
       BufferedReader lines = new BufferedReader(new InputStreamReader(socket.getInputStream()));
       PrintWriter answers = new PrintWriter(socket.getOutputStream(), true);
       for (String line; (line = lines.readLine()) != null; ) {
-        assertNotEquals("fail", line);
+        assertNotEquals("fail", line, "told to fail");
+        assumeFalse(line.equals("skip"));
         try {
           answers.println(perform(keyspan, line.split(" ")));
         } catch (KeyspanException error) {
@@ -58,7 +60,8 @@ abstract class Puppet {
       case "reset" -> keyspan.clock().reset().getEpochSecond();
       case "fault" -> {
         Fault target = words[1].equals("call") ? Fault.call(words[2]) : Fault.action(words[2]);
-        yield run(() -> keyspan.fault(target.error(words[3]).times(Integer.parseInt(words[4]))));
+        Fault fault = target.error(words[3]).times(Integer.parseInt(words[4]));
+        yield run(() -> keyspan.fault(words.length > 5 ? fault.optional() : fault));
       }
       case "fired" -> keyspan.faults().stream().mapToLong(Fault.Status::fired).sum();
       default -> run(keyspan::clearFaults);
