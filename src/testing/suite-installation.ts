@@ -1,6 +1,7 @@
 // The installation of a test runner's global setup. Inside `keyspan run` the suite still gets its
 // own, because it may rely on three HSMs, but the run's verdict must not suffer from that.
 import { isDeepStrictEqual } from 'node:util';
+import { KeyspanError } from '../core/errors.js';
 import { readVariable } from '../core/processes/environment.js';
 import type { RunningInstallation } from '../installation/joining.js';
 import { callOperator } from '../installation/operator-client.js';
@@ -8,7 +9,7 @@ import { findProjectFile, readProjectFile } from '../installation/project-settin
 import { saveInnerRefusals } from '../installation/nested-runs/inner-refusals.js';
 import { findEphemeral } from '../installation/nested-runs/nesting.js';
 import { readOuterCommands } from '../installation/nested-runs/outer-commands.js';
-import { FLAGS, nameFlag } from '../settings/flags.js';
+import { FLAGS, nameFlag, PORT_FLAGS } from '../settings/flags.js';
 import { note } from '../terminal/output.js';
 import type { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
@@ -20,6 +21,9 @@ export interface SuiteInstallation {
   readonly stop: () => Promise<void>;
 }
 
+/** Without these options, Keyspan refuses no less than with them. */
+const HARMLESS = new Set(['--hsms', ...PORT_FLAGS.map(({ long }) => `--${long}`)]);
+
 export async function startForSuite(given: KeyspanOptions): Promise<SuiteInstallation> {
   const { home: outerRoot, recording } = readOuterCommands();
   const outer = await findEphemeral(outerRoot);
@@ -29,7 +33,7 @@ export async function startForSuite(given: KeyspanOptions): Promise<SuiteInstall
   }
   // a verdict has options that nobody gave it, and its own rules for what a script inherits
   if (recording.length === 0) {
-    await warnOfDroppedOptions(outer, keyspan, given).catch(async (error: unknown) => {
+    await checkDroppedOptions(outer, keyspan, given).catch(async (error: unknown) => {
       await keyspan.stop();
       throw error;
     });
@@ -50,7 +54,8 @@ function inheritStrictness(given: KeyspanOptions, { status }: RunningInstallatio
   };
 }
 
-async function warnOfDroppedOptions(
+/** @throws KeyspanError KeyspanUsage if the tests would run without an option that can matter */
+async function checkDroppedOptions(
   outer: RunningInstallation,
   keyspan: Keyspan,
   given: KeyspanOptions,
@@ -72,10 +77,11 @@ async function warnOfDroppedOptions(
   }
   if (outer.status.tokens?.length && !given.token && !('seed' in flags)) dropped.push('--token');
   if (dropped.length === 0) return;
-  note(
-    'Warning: the tests get an installation of their own, without these options of the ' +
-      `surrounding command: ${dropped.join(', ')}. Give them to shareKeyspan instead.`,
-  );
+  const message =
+    'tests get an installation of their own, without these options of the surrounding command: ' +
+    `${dropped.join(', ')}. Give them to shareKeyspan instead.`;
+  if (dropped.every((option) => HARMLESS.has(option))) note(`Warning: the ${message}`);
+  else throw new KeyspanError('KeyspanUsage', `The ${message}`);
 }
 
 /** Both installations get such a seed, but the suite's has no setting that shows it. */

@@ -38,6 +38,8 @@ let shared: Shared | undefined;
  * `--no-enforce` from that command, but no other options. You can override them in `options`.
  * @returns a function that releases the installation. The installation stops when every caller has
  * released it
+ * @throws KeyspanError KeyspanUsage if `keyspan run` has another option that the new installation
+ * lacks, apart from `--hsms` and ports
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
   // a repeated call does not reach `startKeyspan`

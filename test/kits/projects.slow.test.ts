@@ -71,7 +71,9 @@ test('a project of uv', INSTALLING, async () => {
   await step("from a subfolder, with the wheel's own command", async () => {
     const script = 'export KEYSPAN_COMMAND=$PWD/.venv/bin/keyspan; cd tests; uv run pytest';
     project.write('keyspan.config.yaml', 'enforce: true');
-    expect(await project.run(script)).toMatch(/keyspan.config.yaml was not read.*1 passed/s);
+    const refusal = await project.run(`${script} || true`);
+    expect(refusal).toMatch(/keyspan.config.yaml was not read.*1 error/s);
+    expect(await project.run(`mkdir .git; ${script}`)).toContain('1 passed');
   });
   await step('a Mac installs it without Keyspan', async () => {
     const sync = 'uv sync --locked --python-platform aarch64-apple-darwin';

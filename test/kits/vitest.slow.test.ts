@@ -226,12 +226,26 @@ test.each([
   ["plugins: [keyspan({ fips: 'false' })]", "Keyspan's option fips must be true or false"],
   [
     "plugins: [keyspan()], test: { projects: [{ test: { name: 'unit' } }] }",
+    "Keyspan's plugin applies to none of the projects.",
+  ],
+  [
+    "plugins: [keyspan({ hsms: 1 })], test: { projects: [{ extends: true }, { test: { name: 'unit' } }] }",
     'the tests of the project "unit" do not get Keyspan',
   ],
 ])('explains the configuration { %s }', async (fields, message) => {
   const files = { 'vitest.config.mjs': configure(fields), 'alias.spec.mjs': CREATES_ALIAS };
   const { code, output } = await runFiles(files, 'alias.spec');
   expect([code, output]).toEqual([1, expect.stringContaining(message)]);
+});
+
+test('--project may select only projects without Keyspan', async () => {
+  const projects = "[{ extends: true }, { test: { name: 'unit' } }]";
+  const files = {
+    'vitest.config.mjs': configure(`plugins: [keyspan()], test: { projects: ${projects} }`),
+    'unit.spec.mjs': "import { test } from 'vitest'; test('passes', () => {});",
+  };
+  const { code, output } = await runFiles(files, '--project=unit', 'unit.spec');
+  expect(code, output).toBe(0);
 });
 
 test("a project gets the root's options beside its own", MANY_STEPS, async () => {

@@ -34,11 +34,11 @@ async function runSuite(flags: string, setup: string, ending: string) {
 const REASON = 'Reason: this is not a complete Keyspan ciphertext';
 
 test('a suite keeps its own HSMs, but is as strict as the run, which shows its reasons', async () => {
-  const flags = '--hsms 1 --fips --enforce --faults --region eu-west-1';
+  const flags = '--hsms 1 --fips --enforce --faults';
   const ending = 'await release(); process.exit(1);';
   const { code, stderr, installation } = await runSuite(flags, '', ending);
   expect(installation).toEqual({ hsms: 3, fips: true, enforce: true });
-  expect(stderr).toContain('of the surrounding command: --hsms, --region. Give them');
+  expect(stderr).toContain('of the surrounding command: --hsms. Give them');
   expect([code, stderr.split(REASON).length - 1]).toEqual([1, 1]);
 });
 
@@ -66,4 +66,21 @@ test("a suite inherits the run's --no-enforce", async () => {
 test('a run that passes shows no reasons', async () => {
   const { code, stderr } = await runSuite('--hsms 1', '{ hsms: 1 }', 'await release();');
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+});
+
+test.each([
+  ['--pkcs11-profile cloudhsm', '--pkcs11-profile'],
+  ['--require-waits', '--require-waits'],
+  ['--region eu-west-1', '--region'],
+])('a suite does not start without the option %s of the run', async (flags, name) => {
+  const library = JSON.stringify(packageFile('dist/library/testing.cjs'));
+  const suite = `require(${library}).shareKeyspan({ hsms: 1 }).then((release) => release())`;
+  using directory = new RunDirectory();
+  const words = ['--hsms', '1', ...flags.split(' '), '--', process.execPath, '-e', suite];
+  const { code, stderr } = await directory.run(words);
+  expect([code, stderr]).toEqual([
+    1,
+    expect.stringContaining(`${name}. Give them to shareKeyspan`),
+  ]);
+  await directory.isEmpty();
 });

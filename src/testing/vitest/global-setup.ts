@@ -1,6 +1,7 @@
 // Runs once for each project, in vitest's own process.
 import { randomUUID } from 'node:crypto';
 import type { TestProject } from 'vitest/node';
+import { KeyspanError } from '../../core/errors.js';
 import { line } from '../../core/text/printable-text.js';
 import { describeError, note } from '../../terminal/output.js';
 import {
@@ -12,6 +13,10 @@ import {
 } from './handover.js';
 import { ProjectInstallation } from './project-installation.js';
 
+const NO_PROJECT =
+  "Keyspan's plugin applies to none of the projects. " +
+  'Give each project that uses AWS the plugin, or "extends: true".';
+
 /** by vitest's configuration, which is loaded again whenever its file changes */
 const runs = new WeakMap<object, string>();
 /** by project. After a change of its configuration, vitest may set it up without a teardown */
@@ -22,7 +27,7 @@ const readArguments = ({ config }: TestProject): Arguments | undefined =>
 
 async function setUp(project: TestProject): Promise<(() => Promise<void>) | undefined> {
   const { config, projects } = project.vitest;
-  if (!projects.includes(project)) return warnOfOtherProjects(projects);
+  if (!projects.includes(project)) return checkOtherProjects(project.vitest);
   const run = runs.get(config) ?? randomUUID();
   runs.set(config, run);
   const { root } = project.config;
@@ -53,10 +58,18 @@ function explainFailedStart(cause: unknown): never {
   throw error;
 }
 
-/** The plugin is in a configuration that has no tests of its own, but lists projects. */
-function warnOfOtherProjects(projects: readonly TestProject[]): undefined {
-  const inNode = projects.filter(({ config }) => !config.browser.enabled);
-  for (const { name } of inNode.filter((project) => !readArguments(project))) {
+/**
+ * The plugin is in a configuration that has no tests of its own, but lists projects.
+ * @throws KeyspanError KeyspanConfig if it has no effect, so that all tests would reach AWS
+ */
+function checkOtherProjects({ config, projects }: TestProject['vitest']): undefined {
+  const inNode = projects.filter((project) => !project.config.browser.enabled);
+  const others = inNode.filter((project) => !readArguments(project));
+  const isFiltered = config.project.length > 0;
+  if (others.length > 0 && others.length === inNode.length && !isFiltered) {
+    throw new KeyspanError('KeyspanConfig', NO_PROJECT);
+  }
+  for (const { name } of others) {
     note(
       line`Warning: the tests of the project "${name}" do not get Keyspan. ` +
         'Give that project the plugin, or "extends: true".',

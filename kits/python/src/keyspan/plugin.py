@@ -42,15 +42,16 @@ def _split_options(text: str, folders: list[Path]) -> Iterator[str]:
             yield word
 
 
-def _describe_missed_settings(config: pytest.Config, engine: Engine) -> str:
+def _require_project_settings(config: pytest.Config, engine: Engine) -> None:
     """Keyspan searches from the current folder, which may be outside pytest's project."""
     expected = config.rootpath / _SETTINGS_FILE
     files = map(Path, engine.started.get("files", []))
     # this is empty if the tests have joined a surrounding command
     searched = [path for path in files if path.name == _SETTINGS_FILE]
     if searched and expected.exists() and not any(map(Path.exists, searched)):
-        return f"Warning: {expected} was not read. Start pytest in that folder."
-    return ""
+        engine.close()
+        message = f"{expected} was not read. Start pytest in that folder."
+        raise KeyspanError(message, "KeyspanConfig")
 
 
 class _Run:
@@ -71,8 +72,8 @@ class _Run:
         if self._started is None:
             try:
                 engine = Engine(_read_options(self._config))
+                _require_project_settings(self._config, engine)
                 self._started = Keyspan(engine)
-                self._closing_lines.append(_describe_missed_settings(self._config, engine))
             except KeyspanError as error:
                 self._started = error
         if isinstance(self._started, KeyspanError):
