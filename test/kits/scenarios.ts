@@ -230,6 +230,7 @@ async function requiresFaults(runner: Runner): Promise<void> {
   const { code, output } = await run.ended;
   expect([code, output]).toEqual([1, expect.stringMatching(/kms:Sign in .* never fired/)]);
   expect(output).not.toMatch(/The fault for (?!kms:Sign)/);
+  await expectNoLeftovers(run);
 
   await step('a failed test keeps its own error', async () => {
     const failing = new PuppetRun(runner('--hsms 2 --token app:1234', 1), 1);
@@ -239,6 +240,7 @@ async function requiresFaults(runner: Runner): Promise<void> {
     const ended = await failing.ended;
     expect(ended).toMatchObject({ code: 1, output: expect.stringContaining('told to fail') });
     expect(ended.output).not.toContain('The fault for');
+    await expectNoLeftovers(failing);
   });
 }
 
