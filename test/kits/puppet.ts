@@ -39,7 +39,7 @@ export class Puppet {
     this.#socket.end('fail\n');
   }
 
-  skip(): void {
+  endAsSkipped(): void {
     this.#socket.end('skip\n');
   }
 }

@@ -220,7 +220,7 @@ async function requiresFaults(runner: Runner): Promise<void> {
   };
   (await inject('Sign')).pass();
   (await inject('Verify', 'optional')).pass();
-  (await inject('Decrypt')).skip();
+  (await inject('Decrypt')).endAsSkipped();
   const cleared = await inject('Encrypt');
   await cleared.ask('clear-faults');
   cleared.pass();

@@ -229,7 +229,7 @@ test.each([
     "Keyspan's plugin applies to none of the projects.",
   ],
   [
-    "plugins: [keyspan({ hsms: 1 })], test: { projects: [{ extends: true }, { test: { name: 'unit' } }] }",
+    "plugins: [keyspan()], test: { projects: [{ extends: true }, { test: { name: 'unit' } }] }",
     'the tests of the project "unit" do not get Keyspan',
   ],
 ])('explains the configuration { %s }', async (fields, message) => {

@@ -240,7 +240,7 @@ describe('a program', () => {
       ${NODE_HOOKS}
       const inject = (action) => keyspan.fault({ action, drop: true });
       test('passes', () => inject('kms:Sign'));
-      test('is skipped', (t) => inject('kms:Decrypt').then(() => t.skip()));
+      test('is skipped', (t) => inject('kms:Decrypt').then(() => t.skip('a reason')));
       test('fails', () => inject('kms:Verify').then(() => Promise.reject(new Error('its own'))));`;
     writeFileSync(join(project, 'faults.test.mjs'), body);
     const output = await outputIn(project, ['node', 'faults.test.mjs'], ONE_HSM).catch(String);
@@ -292,7 +292,7 @@ describe('a program', () => {
       test('x', async () => {
         const { kms } = await keyspan.client();
         await kms.createKey();
-        await keyspan.fault({ action: 'kms:CreateKey', error: 'ThrottlingException', optional: true });
+        await keyspan.fault({ action: 'kms:CreateKey', drop: true, optional: true });
       }, 60_000);`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);

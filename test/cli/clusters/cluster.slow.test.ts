@@ -84,7 +84,7 @@ describe('a healthy cluster', () => {
       expect(await text('fault list')).toBe(
         `Fault ${id}, for insert on ${hsm}\n` +
           `  It fires 2 times, from call number 3, and ${shown}, after the work is done.\n` +
-          '  Matching calls so far: 0.',
+          '  Matching calls so far: 0. Times fired: 0.',
       );
       await text('fault clear');
       expect(await json('fault list')).toEqual([]);

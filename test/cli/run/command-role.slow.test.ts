@@ -93,7 +93,8 @@ test("--include-test-key gives the role to a kit's own clients too", async () =>
 });
 
 test('env --as leaves the key test to the root', async () => {
-  const script = `(eval "$(keyspan env --as role/app)"; ${AS_ROLE}); ${withKey('test')}; ${LIST_KEYS}`;
+  const script = `(eval "$(keyspan env --as role/app)"; ${AS_ROLE})
+${withKey('test')}; ${LIST_KEYS}`;
   expect(await runScript('run', SEED, script)).toMatchObject({ code: 0 });
 });
 

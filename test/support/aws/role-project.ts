@@ -28,8 +28,10 @@ export function seedRole(...statements: object[]): object {
 
 /** Gives the rest of a script the access key of a kit's own clients. */
 export const USE_KIT_KEY = `eval "$(cd package && node -e "
-require('keyspan/testing').connectKeyspan().then(({ aws: { credentials: key } }) => console.log(
-  'export AWS_ACCESS_KEY_ID=' + key.accessKeyId, 'AWS_SECRET_ACCESS_KEY=' + key.secretAccessKey))")"`;
+require('keyspan/testing').connectKeyspan().then(({ aws: { credentials } }) => {
+  console.log('export AWS_ACCESS_KEY_ID=' + credentials.accessKeyId);
+  console.log('export AWS_SECRET_ACCESS_KEY=' + credentials.secretAccessKey);
+});")"`;
 
 export const encryptWith = (KeyId: string): string =>
   curlKms('Encrypt', JSON.stringify({ KeyId, Plaintext: 'AA==' }));
