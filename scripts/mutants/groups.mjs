@@ -6,6 +6,7 @@ export const GROUPS = [
     name: 'callers',
     files: [
       'src/auth/remote-access.ts',
+      'src/auth/known-secret.ts',
       'src/auth/callers/revocations.ts',
       'src/auth/callers/caller-keys.ts',
       'src/auth/callers/sessions.ts',
@@ -15,6 +16,7 @@ export const GROUPS = [
     ],
     tests: [
       'test/auth/remote-access.test.ts',
+      'test/auth/known-secret.test.ts',
       'test/auth/callers/revocations.test.ts',
       'test/auth/callers/caller-keys.test.ts',
       'test/auth/callers/sessions.test.ts',

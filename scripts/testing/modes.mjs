@@ -21,7 +21,8 @@ import { findTier, listTests, readTags } from './test-files.mjs';
 
 /** The tests of the AWS services, key stores, HSM users and PKCS #11. */
 const FOLLOWER_TESTS = new RegExp(
-  '^test/(?:aws/|cli/(?:pkcs11|turns)|clients?/|cloudhsm-client/|console/pages/operations|' +
+  '^test/(?:auth/known-secret|aws/|cli/(?:pkcs11|turns)|clients?/|cloudhsm-client/|' +
+    'console/pages/operations|' +
     'cluster/(?:control-plane|key-stores|partitions|recovery|trust|users/actions)/|' +
     'daemon/(?:aws|clusters|kms|xks)|' +
     'manual/clients/|native-files/home-module|pkcs11/|websocket/)',

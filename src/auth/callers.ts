@@ -1,6 +1,7 @@
 import { StoredAccessKeys, type AccessKeyPair } from './callers/access-keys.js';
 import { PermissiveKeys, CallerKeys, type PermissiveSettings } from './callers/caller-keys.js';
 import { Directory } from './directory/directory.js';
+import { decideLocalUsers, type LocalUsers, type LocalUserSettings } from './known-secret.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
 import { isEnforced } from './rules/enforcement.js';
@@ -8,7 +9,7 @@ import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { readVpcEndpoint, type VpcEndpoint, type VpcSettings } from './request-origin.js';
 
-export interface CallersOptions extends PermissiveSettings, VpcSettings {
+export interface CallersOptions extends LocalUserSettings, PermissiveSettings, VpcSettings {
   readonly store: Store;
   readonly sealer: Sealer;
   readonly deriveSecret: (purpose: string) => Uint8Array;
@@ -29,14 +30,16 @@ export class Callers implements AsyncDisposable {
   readonly sessions: Sessions;
   readonly roleKeys: RoleKeys;
   readonly acceptsAny: boolean;
+  readonly localUsers: LocalUsers;
   /** the endpoint through which all callers are taken to come */
   readonly vpcEndpoint: VpcEndpoint | undefined;
   readonly real: () => number;
 
-  private constructor(directory: Directory, options: CallersOptions) {
+  private constructor(directory: Directory, localUsers: LocalUsers, options: CallersOptions) {
     const { sealer, auth, real } = options;
     this.directory = directory;
     this.acceptsAny = auth === 'any';
+    this.localUsers = localUsers;
     this.vpcEndpoint = readVpcEndpoint(options);
     this.real = real;
     this.sessions = new Sessions({
@@ -56,9 +59,11 @@ export class Callers implements AsyncDisposable {
   /** @throws StoreClosed, StoreFailed */
   static async open(options: CallersOptions): Promise<Callers> {
     const { store, sealer, account, accessKey: configured, enforce, checkPrincipals } = options;
+    const localUsers = await decideLocalUsers(options);
     const keys = await StoredAccessKeys.open({ store, sealer, account, configured });
     try {
-      return new Callers(await Directory.open(store, keys, { enforce, checkPrincipals }), options);
+      const directory = await Directory.open(store, keys, { enforce, checkPrincipals });
+      return new Callers(directory, localUsers, options);
     } catch (error) {
       await keys[Symbol.asyncDispose]();
       throw error;

@@ -1,12 +1,8 @@
-// The one place that decides what a peer on another machine may use, for every listener.
-import type { Socket } from 'node:net';
-import { equalConstantTime } from '../core/bytes.js';
-import { KeyspanError } from '../core/errors.js';
-import { withKind } from '../core/errors/detail.js';
+// Decides what other machines may reach, and what each listener demands of them.
+import type { ClientSocket } from '../core/faults/application-faults.js';
 import { getPeerAddress, isLoopback, listOwnAddresses } from '../core/network/server.js';
 import type { ListenerName } from '../protocol/keyspan/operator.js';
 import { KNOWN_ACCESS_KEY } from './callers/access-keys.js';
-import type { AccessKeys } from './callers/credentials.js';
 import type { Principal } from './principal.js';
 
 /** The settings that protect an installation. */
@@ -15,13 +11,9 @@ export interface Protection {
   readonly pkcs11Secret?: string | undefined;
 }
 
-const CONFIGURE_KEY =
+export const CONFIGURE_KEY =
   'set KEYSPAN_ACCESS_KEY_ID and KEYSPAN_SECRET_ACCESS_KEY (or accessKeyId and secretAccessKey ' +
   'in keyspan.yaml) and restart, or start with --auth any.';
-
-const KNOWN_SECRET_REFUSAL =
-  'The well-known default secret is not accepted from other machines. Use a certificate from ' +
-  `keyspan cert issue. Alternatively, on the daemon's machine, ${CONFIGURE_KEY}`;
 
 /** What a listener demands of another machine, in words. */
 export function describeRequirement(listener: ListenerName, protection: Protection): string {
@@ -58,24 +50,18 @@ export function objectToPkcs11Port(protection: Protection, bind: string): string
   );
 }
 
-type Peer = Pick<Socket, 'remoteAddress' | 'localAddress'>;
-
-function isLoopbackPeer(peer: Peer): boolean {
-  const address = getPeerAddress(peer);
+export function isLocalPeer(peer: ClientSocket): boolean {
+  const address = getPeerAddress({ remoteAddress: peer.remoteAddress });
   if (!address) return false;
-  return isLoopback(address) || peer.remoteAddress === peer.localAddress;
-}
-
-/** Listing the interfaces is slow, so ask this last. */
-function hasOwnAddress(peer: Peer): boolean {
-  const address = getPeerAddress(peer);
-  return address !== undefined && listOwnAddresses().includes(address);
+  if (isLoopback(address) || peer.remoteAddress === peer.localAddress) return true;
+  // listing the interfaces is slow, so this comes last
+  return listOwnAddresses().includes(address);
 }
 
 interface Client {
   readonly principal: Principal;
   readonly isIssued?: boolean | undefined;
-  readonly socket: Peer;
+  readonly socket: ClientSocket;
 }
 
 /**
@@ -88,27 +74,5 @@ export function isGuest(
 ): boolean {
   if (installation.auth === 'any') return false;
   if (principal.type === 'Account' && principal.account === installation.account) return false;
-  return isIssued === true || !(isLoopbackPeer(socket) || hasOwnAddress(socket));
-}
-
-const KNOWN_SECRET = Buffer.from(KNOWN_ACCESS_KEY.secretAccessKey);
-
-/**
- * Returns the access keys with which a peer may sign. Another machine may use none that has the
- * well-known secret, unless all credentials are accepted anyway.
- */
-export function restrictKeys(keys: AccessKeys, peer: Peer): AccessKeys {
-  if (keys.unknownKey || isLoopbackPeer(peer)) return keys;
-  return {
-    find(id, token) {
-      const key = keys.find(id, token);
-      if (!key || !equalConstantTime(key.secret, KNOWN_SECRET)) return key;
-      if (hasOwnAddress(peer)) return key;
-      throw new KeyspanError(
-        'UnrecognizedClientException',
-        KNOWN_SECRET_REFUSAL,
-        withKind('known-secret'),
-      );
-    },
-  };
+  return isIssued === true || !isLocalPeer(socket);
 }

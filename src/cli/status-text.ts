@@ -183,6 +183,7 @@ export function statusText(status: InstallationStatus): string {
   }
   if (cluster?.storeBehind) lines.push('', addHome(OLD_STORE_ADVICE));
   if (status.endpoints.awsNotice) lines.push('', addHomeToMessage(status.endpoints.awsNotice));
+  if (status.endpoints.localNotice) lines.push('', status.endpoints.localNotice);
   const fipsWarning = warnOfFipsMode(status);
   if (fipsWarning) lines.push('', fipsWarning);
   for (const warning of status.warnings ?? []) lines.push('', addHomeToMessage(warning));

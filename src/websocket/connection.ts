@@ -254,8 +254,9 @@ export class Connection {
     if (!isKmsAction(action)) {
       if (action === 'Subscribe') return this.#subscribe(params);
       if (isHsmSessionAction(action)) return this.#performForUser(action, request, call);
-      if (isFaultAction(action)) return this.#performFault(request);
     }
+    if (this.#options.objection) this.#refuse(this.#options.objection);
+    if (isFaultAction(action)) return this.#performFault(request);
     const { applicationFaults: faults } = this.#options;
     return faults?.isArmed
       ? this.#performWithFaults(faults, request, call)
@@ -264,10 +265,14 @@ export class Connection {
 
   #refuseBeyondKms(action: string): never {
     if (!isKnownBeyondKms(action)) throw new KeyspanError('UnknownOperationException');
-    const { events, socket } = this.#options;
     const { code, message } = KMS_ONLY_REFUSAL;
-    events.refusalEvent({ door: 'websocket', peer: getPeerAddress(socket), code });
-    throw new KeyspanError(code, message);
+    this.#refuse(new KeyspanError(code, message));
+  }
+
+  #refuse(error: KeyspanError): never {
+    const { events, socket } = this.#options;
+    events.refusalEvent({ door: 'websocket', peer: getPeerAddress(socket), code: error.code });
+    throw error;
   }
 
   get #isGuest(): boolean {

@@ -1,14 +1,14 @@
 import type { IncomingMessage } from 'node:http';
 import { KeyspanError } from '../core/errors.js';
 import { extractQuery, readHeaders } from '../protocol/aws/canonical-request.js';
-import { INVALID_TOKEN, type AccessKeys } from '../auth/callers/credentials.js';
+import { INVALID_TOKEN } from '../auth/callers/credentials.js';
 import type { Principal } from '../auth/principal.js';
 import { verifySignature } from '../auth/callers/sigv4.js';
-import { restrictKeys } from '../auth/remote-access.js';
+import { objectToKey, type Admission } from '../auth/known-secret.js';
+import { isLocalPeer } from '../auth/remote-access.js';
 
 /** What is needed to verify the signature of an upgrade request. */
-export interface SignatureVerification {
-  readonly keys: AccessKeys;
+export interface SignatureVerification extends Admission {
   /** real time in milliseconds since 1970 */
   readonly real: () => number;
 }
@@ -26,6 +26,11 @@ export interface AuthenticatedCaller {
   readonly isIssued?: boolean;
   /** whether its certificate reaches nothing but KMS */
   readonly isKmsOnly?: boolean;
+  /**
+   * the error for all that needs no HSM user's password. Another user of this machine may connect
+   * with the well-known secret, as an installed CloudHSM client does, but gains nothing by it
+   */
+  readonly objection?: KeyspanError | undefined;
 }
 
 export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>
@@ -40,15 +45,18 @@ export const isSigned = ({ headers, url = '' }: IncomingMessage): boolean =>
 export function signedCaller(
   request: IncomingMessage,
   region: string,
-  { keys, real }: SignatureVerification,
+  verification: SignatureVerification,
 ): AuthenticatedCaller {
-  const { method = '', url = '', rawHeaders } = request;
+  const { keys, real } = verification;
+  const { method = '', url = '', rawHeaders, socket } = request;
   const headers = readHeaders(rawHeaders);
   const signer = verifySignature(
     { method, target: url, headers, body: new Uint8Array() },
-    { keys: restrictKeys(keys, request.socket), service: 'kms', nowMs: real() },
+    { keys, service: 'kms', nowMs: real() },
   );
   const { key, token } = signer;
+  const objection = objectToKey(verification, key, socket);
+  if (objection && !isLocalPeer(socket)) throw objection;
   if (signer.region !== region) {
     const message = `Credential should be scoped to a valid region, not '${signer.region}'. `;
     throw new KeyspanError('InvalidSignatureException', message);
@@ -58,5 +66,5 @@ export function signedCaller(
     if (isUnregistered || keys.find(key.id, token)) return;
     throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
   };
-  return { principal: key.principal, check };
+  return { principal: key.principal, check, objection };
 }

@@ -3,13 +3,13 @@ import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { AccessKeys } from '../../src/auth/callers/credentials.js';
+import { restrictKeys } from '../../src/auth/known-secret.js';
 import { parsePrincipal } from '../../src/auth/principal.js';
 import {
   describeRequirement,
   isGuest,
   objectToAwsEndpoint,
   objectToPkcs11Port,
-  restrictKeys,
 } from '../../src/auth/remote-access.js';
 import { OTHER, OWN, root, user } from '../support/aws/access-row.js';
 import { refused } from '../support/refusal.js';
@@ -50,7 +50,9 @@ describe.each([
   ['another interface, through an IPv6 socket', from(`::ffff:${OTHER_INTERFACE}`)],
 ])('a local peer on %s', (_, peer) => {
   test('may sign with the well-known secret', () => {
-    expect(restrictKeys(KEYS, peer).find('renamed')?.id).toBe('renamed');
+    expect(restrictKeys({ keys: KEYS, localUsers: 'trusted' }, peer).find('renamed')?.id).toBe(
+      'renamed',
+    );
   });
 
   test('is a guest only with an issued certificate', () => {
@@ -68,7 +70,7 @@ describe.each([
   ['a closed socket, which has no addresses', {}],
 ])('a peer on %s', (_, peer) => {
   test('may sign with any secret but the well-known one', () => {
-    const keys = restrictKeys(KEYS, peer);
+    const keys = restrictKeys({ keys: KEYS, localUsers: 'trusted' }, peer);
     expect(() => keys.find('renamed')).toThrow(refused('UnrecognizedClientException'));
     expect(keys.find('test')?.id).toBe('test');
     expect(keys.find('session', 'token')?.id).toBe('session');
@@ -82,7 +84,8 @@ describe.each([
 
   test('is not restricted with --auth any', () => {
     const permissive = { ...KEYS, unknownKey: () => KEYS.find('test')! };
-    expect(restrictKeys(permissive, peer).find('renamed')?.id).toBe('renamed');
+    const keys = restrictKeys({ keys: permissive, localUsers: 'trusted' }, peer);
+    expect(keys.find('renamed')?.id).toBe('renamed');
     expect(isGuest(client(user(OTHER), peer), { ...INSTALLATION, auth: 'any' })).toBe(false);
   });
 });

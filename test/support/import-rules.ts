@@ -38,7 +38,7 @@ export const PROCESSES: ImportRulesByProcess = {
   },
   daemon: {
     store: rule('core', '@grpc/grpc-js @grpc/proto-loader'),
-    auth: rule('core protocol store'),
+    auth: rule('core protocol store', 'koffi'),
     audit: rule('core', 'prom-client'),
     'cluster/supervision': rule('core protocol home'),
     cluster: rule(
@@ -75,7 +75,6 @@ export const PROCESSES: ImportRulesByProcess = {
     'verdicts/recorder': rule(
       'core protocol home home/run-state verdicts/analysis auth audit cluster operator ' +
         `operator/faults operator/snapshots pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
-      'koffi',
     ),
     websocket: rule(
       'core protocol auth audit cluster aws/kms pkcs11/server cluster/users/actions ' +

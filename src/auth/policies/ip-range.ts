@@ -12,7 +12,7 @@ export interface IpRange {
 /** Parses an address or a range; `undefined` if invalid. */
 export function readIpRange(text: string): IpRange | undefined {
   const match = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text);
-  const bytes = addressBytes(match?.[1] ?? '');
+  const bytes = readAddressBytes(match?.[1] ?? '');
   if (!bytes) return undefined;
   const width = bytes.length * 8;
   const bits = match?.[2] === undefined ? width : Number(match[2]);
@@ -21,7 +21,7 @@ export function readIpRange(text: string): IpRange | undefined {
 
 /** Whether a socket's address is in the range. */
 export function isInRange(range: IpRange, address: string): boolean {
-  const bytes = addressBytes(address);
+  const bytes = readAddressBytes(address);
   if (bytes?.length !== range.bytes.length) return false;
   return range.bytes.every((wanted, at) => {
     const ignored = Math.min(8, Math.max(0, (at + 1) * 8 - range.bits));
@@ -31,7 +31,8 @@ export function isInRange(range: IpRange, address: string): boolean {
 
 const MAPPED = /^::ffff:(?=\d+\.)/i;
 
-function addressBytes(text: string): Uint8Array | undefined {
+/** @returns 4 or 16 bytes, or undefined for an invalid address */
+export function readAddressBytes(text: string): Uint8Array | undefined {
   // dual-stack sockets report IPv4 addresses in this form
   const plain = text.replace(MAPPED, '');
   return isIP(plain) ? parseIpAddress(plain) : undefined;

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Events } from '../../audit/events.js';
-import type { AccessKeys } from '../../auth/callers/credentials.js';
 import { SessionTokenError } from '../../auth/callers/role-keys.js';
+import { restrictKeys, type Admission } from '../../auth/known-secret.js';
 import { DroppedResponse, type ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -23,11 +23,9 @@ import { NO_BODY, type AwsAnswer, type Failure } from './response.js';
 import { rpcCodec } from './rpc-codec.js';
 import { readOrigin, type AwsService, type OriginSettings } from './service.js';
 import { refuseRemotePage } from './web-page.js';
-import { restrictKeys } from '../../auth/remote-access.js';
 
-export interface PipelineOptions extends OriginSettings {
+export interface PipelineOptions extends Admission, OriginSettings {
   readonly services: readonly AwsService[];
-  readonly keys: AccessKeys;
   /** whether a connection comes from one of LocalStack's hooks */
   readonly isFromHook?: (socket: Socket) => boolean;
   readonly faults?: ApplicationFaults | undefined;
@@ -93,7 +91,7 @@ export class Pipeline {
         refuseRemotePage(head.headers);
         if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
         if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
-        const keys = restrictKeys(this.#options.keys, request.socket);
+        const keys = restrictKeys(this.#options, request.socket);
         verified = codec.verify(exchange, keys, this.#options.clock.real());
         const { faults } = this.#options;
         answer = await (faults?.isArmed

@@ -5,6 +5,8 @@ import { isWildcardAddress, isLoopback, originAt } from '../../core/network/serv
 import { resolveAddress } from '../../core/network/resolve-address.js';
 import { sh } from '../../core/text/shell-words.js';
 import { AwsServer, type AwsServerOptions } from '../../aws/endpoint/server.js';
+import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
+import { UNKNOWN_USERS_NOTICE } from '../../auth/known-secret.js';
 import { objectToAwsEndpoint } from '../../auth/remote-access.js';
 import { int, object, oneOf } from '../../protocol/schema.js';
 import { DEFAULT_AWS_PORT } from '../../settings/settings.js';
@@ -44,6 +46,7 @@ export function createAwsServer(
     ...(config.hookState !== undefined && followHooks(config.hookState)),
     seeded: options.seeding?.signal,
     keys: callers.keys,
+    localUsers: callers.localUsers,
     trustServiceHeader: config.trustServiceHeader,
     vpcEndpoint: callers.vpcEndpoint,
     publicDirectory: config.home.public,
@@ -74,7 +77,7 @@ export async function listenForAws(server: AwsServer, options: EndpointOptions):
     ? listenOnAnyPort(listenOn, options)
     : listenOnConfiguredPort(options, 'port', listenOn));
   options.cleanup.use(server);
-  const urls = { aws, ...describeRemoteAccess(reach, aws) };
+  const urls = { aws, ...describeRemoteAccess(reach, aws), ...describeLocalAccess(options) };
   const at = { host: reach.address ?? '127.0.0.1', port: Number(new URL(aws).port || 80) };
   const listening = (['aws', 'tunnel'] as const).map((listener) => ({ listener, ...at }));
   options.endpoints.push(describeEndpoint(server, urls, listening));
@@ -104,6 +107,11 @@ function describeRemoteAccess({ address, notice }: Reach, url: string): Endpoint
   if (address === undefined || isLoopback(address)) return {};
   const host = isWildcardAddress(address) ? hostname() : address;
   return { awsRemote: originAt('http', host, Number(new URL(url).port)) };
+}
+
+function describeLocalAccess({ callers }: EndpointOptions): Endpoint['urls'] {
+  const isKnown = callers.rootAccessKey().secretAccessKey === KNOWN_ACCESS_KEY.secretAccessKey;
+  return isKnown && callers.localUsers === 'unknown' ? { localNotice: UNKNOWN_USERS_NOTICE } : {};
 }
 
 const portSchema = object({ v: oneOf(1), port: int({ min: 1, max: 65_535 }) });

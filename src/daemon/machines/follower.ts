@@ -101,7 +101,8 @@ export async function startFollower(
   const aws = createAwsServer({ ...context, callers }, enis, {
     services: [createKmsService(kms)],
     isReady: () => machine.lease.isHeld && canServeKms(clusters.own),
-    forward: (request, response) => forwardHttp(machine, request, response),
+    forward: (request, response) =>
+      forwardHttp({ machine, localUsers: callers.localUsers }, request, response),
   });
   await listenForAws(aws, { ...context, callers, store: local });
   const forClients = { kms, callers, revocations, installation, faults: context.faults };

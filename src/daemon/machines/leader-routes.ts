@@ -117,9 +117,9 @@ export class LeaderRoutes {
     this.#route(calls.SEED, (seed, { seedTarget }) => applySeed(seed, seedTarget));
     this.#route(calls.CERTIFY, (names, { certify }) => certify(names));
     this.#route(calls.CONFIRM, () => Promise.resolve());
-    this.#tunnel(calls.AWS, (stream, { tlsVersion, ...addresses }, { aws }) => {
+    this.#tunnel(calls.AWS, (stream, { tlsVersion, ...peer }, { aws }) => {
       const tls = tlsVersion !== undefined && { encrypted: true, getProtocol: () => tlsVersion };
-      aws.accept(Object.assign(stream, { ...addresses, ...tls }));
+      aws.accept(Object.assign(stream, { ...peer, ...tls }));
     });
   }
 }

@@ -1,4 +1,5 @@
 // What a follower forwards to the leader.
+import type { PeerKind } from '../../auth/known-secret.js';
 import { X509Certificate } from 'node:crypto';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import type { Call, ForwardedOutcome } from '../../core/call.js';
@@ -58,7 +59,10 @@ export const COMMIT: Method<CommitPart, number> = { name: 'commit' };
 
 /** One HTTP request for the AWS endpoint, with what its policies may ask about the connection. */
 export const AWS: Tunnel<
-  Record<'remoteAddress' | 'localAddress' | 'tlsVersion', string | undefined>
+  Record<'remoteAddress' | 'localAddress' | 'tlsVersion', string | undefined> & {
+    /** only the client's own machine can tell who it is */
+    readonly peerKind: PeerKind;
+  }
 > = {
   tunnel: 'aws',
 };

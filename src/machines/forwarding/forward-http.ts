@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { request as send, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { identifyPeer, type LocalUsers } from '../../auth/known-secret.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -14,6 +15,11 @@ import { isS3Request } from '../../aws/endpoint/s3-requests.js';
 import { CUT_OFF } from '../leases/read-lease.js';
 import type { Machine } from '../machine.js';
 import { AWS, CONFIRM } from './calls.js';
+
+interface Forwarder {
+  readonly machine: Machine;
+  readonly localUsers: LocalUsers;
+}
 
 /** The requests that a follower answers itself. KMS forwards its own changes. */
 const isOwn = (head: RequestHead): boolean =>
@@ -34,16 +40,16 @@ const isPublicFile = ({ target, headers }: RequestHead): boolean =>
  * @returns false if this machine serves the request itself
  */
 export function forwardHttp(
-  machine: Machine,
+  forwarder: Forwarder,
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
   const isLocal = isOwn(readHead(request));
-  if (isLocal && (machine.lease.isHeld || request.method !== 'POST')) return false;
+  if (isLocal && (forwarder.machine.lease.isHeld || request.method !== 'POST')) return false;
   // without a lease not even a refusal can be trusted, because an access key may be new
   if (isLocal) refuse(request, response, CUT_OFF);
   else {
-    relay(machine, request, response).catch((error: unknown) => {
+    relay(forwarder, request, response).catch((error: unknown) => {
       refuse(request, response, isKeyspanError(error) ? error.message : 'The leader was lost.');
     });
   }
@@ -51,16 +57,18 @@ export function forwardHttp(
 }
 
 async function relay(
-  { leader: link, peers }: Machine,
+  { machine, localUsers }: Forwarder,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
+  const { leader: link, peers } = machine;
   const { socket } = request;
   const tlsVersion = (socket as Partial<TLSSocket>).getProtocol?.() ?? undefined;
   const { stream, leader } = await link.open(AWS, {
     remoteAddress: socket.remoteAddress,
     localAddress: socket.localAddress,
     tlsVersion,
+    peerKind: identifyPeer(socket, localUsers),
   });
   if (response.destroyed || socket.destroyed) return void stream.destroy();
   response.once('close', () => stream.destroy());

@@ -214,6 +214,8 @@ export interface StatusDocument {
      * why the daemon does not listen for other machines, although the `bind` setting asks for it
      */
     readonly awsNotice?: string;
+    /** why every user of the machine can use a permanent home's default access key, if they can */
+    readonly localNotice?: string;
     /** the path of the unix socket for p11-kit-client.so */
     readonly pkcs11: string;
     /** HOST:PORT for KEYSPAN_PKCS11_ADDRESS, with `--pkcs11-port` */

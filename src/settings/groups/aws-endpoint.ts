@@ -27,6 +27,11 @@ export const ENDPOINT_SETTINGS = {
     flag: '--auth <mode>',
     help: '"verify" accepts only known access keys; "any" treats unknown keys as the root user',
   },
+  /**
+   * Lets [every user of the machine](docs/reference/deployment.md#other-users-of-the-machine) sign
+   * with the secret `test`. The images set it.
+   */
+  trustLocalUsers: { type: types.boolean, default: false },
   /** See [HTTPS](docs/guides/aws-endpoint.md#connect-over-https). */
   tls: {
     type: types.boolean,

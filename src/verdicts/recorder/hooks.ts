@@ -14,7 +14,7 @@ import {
   type RestartKind,
   type RestartResult,
 } from '../../protocol/aws/hooks.js';
-import { openSocketLookup } from './socket-inode.js';
+import { openSocketLookup } from '../../auth/client-end.js';
 import { findSocketOwner } from './socket-owner.js';
 
 const FINISHED: HookState = {

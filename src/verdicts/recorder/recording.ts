@@ -16,8 +16,8 @@ import { ProgramFilter } from './program-filter.js';
 import { RequestLog } from './request-log.js';
 import { RoleRun } from './permissions/role-run.js';
 import type { Roles } from './permissions/roles.js';
-import { openSocketLookup } from './socket-inode.js';
 import { TokenUseLog } from './token-use.js';
+import { openSocketLookup } from '../../auth/client-end.js';
 import type { WasteList } from './waste/waste-list.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
 

@@ -1,9 +1,9 @@
 // Finds the program behind a TCP connection from this machine, through Linux's /proc.
 import { readdirSync, readlinkSync } from 'node:fs';
+import { findClientEnd } from '../../auth/client-end.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { tryOr } from '../../core/fallback.js';
 import { readProcessNames, type ProcessNames } from './process-names.js';
-import { findInode } from './socket-inode.js';
 
 interface Owner extends ProcessNames {
   /** its process id */
@@ -23,7 +23,7 @@ let recent: readonly Descriptor[] = [];
 
 /** @returns undefined if it is on another machine, or belongs to another user */
 export function findSocketOwner(socket: ClientSocket): Owner | undefined {
-  if (!owners.has(socket)) owners.set(socket, findProcess(findInode(socket)));
+  if (!owners.has(socket)) owners.set(socket, findProcess(findClientEnd(socket)?.inode));
   return owners.get(socket);
 }
 
@@ -35,9 +35,8 @@ function listLikelyDescriptors(): readonly Descriptor[] {
   return last ? [last, { ...last, fd: String(Number(last.fd) + 1) }, ...earlier] : [];
 }
 
-function findProcess(inode: string | undefined): Owner | undefined {
-  // a socket that its program has closed has the inode 0
-  if (inode === undefined || inode === '0') return undefined;
+function findProcess(inode: number | undefined): Owner | undefined {
+  if (inode === undefined) return undefined;
   const holds = ({ pid, fd }: Descriptor): boolean =>
     tryOr(() => readlinkSync(`/proc/${pid}/fd/${fd}`), '') === `socket:[${inode}]`;
   const search = (pids: Iterable<string>): Descriptor | undefined => {

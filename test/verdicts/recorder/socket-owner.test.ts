@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
-import { openSocketLookup } from '../../../src/verdicts/recorder/socket-inode.js';
+import { openSocketLookup } from '../../../src/auth/client-end.js';
 import { findSocketOwner } from '../../../src/verdicts/recorder/socket-owner.js';
 
 const read = vi.hoisted(() => [] as string[]);

@@ -6,7 +6,7 @@ import { BoundedMap } from '../../../core/memo.js';
 import { readWorkerTag } from '../../../protocol/keyspan/test-actions.js';
 import type { KitTests } from '../../../pkcs11/check/test-names.js';
 import { INTERNAL, isSetUp, joinSessions } from '../caller-counts.js';
-import { openSocketLookup } from '../socket-inode.js';
+import { openSocketLookup } from '../../../auth/client-end.js';
 import { findSocketOwner } from '../socket-owner.js';
 import { digest } from './keyed-digest.js';
 import { RepeatedRequests, type KeyRequest } from './repeated-requests.js';

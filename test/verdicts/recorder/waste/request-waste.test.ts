@@ -3,7 +3,7 @@ import { RequestWaste } from '../../../../src/verdicts/recorder/waste/request-wa
 import { countThreads } from '../../../../src/verdicts/recorder/waste/thread-count.js';
 import { WasteList } from '../../../../src/verdicts/recorder/waste/waste-list.js';
 
-vi.mock('../../../../src/verdicts/recorder/socket-inode.js', () => ({
+vi.mock('../../../../src/auth/client-end.js', () => ({
   openSocketLookup: async () => {},
 }));
 vi.mock('../../../../src/verdicts/recorder/socket-owner.js', () => ({
