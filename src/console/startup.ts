@@ -22,7 +22,7 @@ export async function prepareConsole(parts: ConsoleParts) {
   const getConsole = (): Promise<WebConsole> => (loaded ??= create());
   cleanup.defer(async () => await (await loaded)?.[Symbol.asyncDispose]());
   operator.add({
-    ConsoleOpen: async (where) => ({ url: await (await getConsole()).open(where) }),
+    ConsoleOpen: async (where) => await (await getConsole()).open(where),
     ConsoleClose: async () => {
       await (await getConsole()).close();
       return {};

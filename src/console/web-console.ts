@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
+import { identifyPeer } from '../auth/known-secret.js';
 import { KeyspanError } from '../core/errors.js';
 import { isLoopback, isWildcardAddress, originAt } from '../core/network/server.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
@@ -10,7 +11,7 @@ import { LiveFeed } from './server/live-feed.js';
 import { listPageActions, type ViewHandlers } from './server/page-actions.js';
 import { ConsoleServer, type PageAction } from './server/server.js';
 import { TrafficMeter, type TrafficReading } from './server/traffic-meter.js';
-import type { LoadStatus } from '../protocol/keyspan/console-actions.js';
+import type { ConsoleLinks, LoadStatus } from '../protocol/keyspan/console-actions.js';
 import { applicationViews } from './views/application-views.js';
 import {
   forgetConsole,
@@ -78,22 +79,21 @@ export class WebConsole implements AsyncDisposable {
     return at && { host: at.bind, port: at.port };
   }
 
-  /**
-   * @returns the URL, with the secret
-   * @throws KeyspanError KeyspanUsage, KeyspanConfig
-   */
-  open(wanted: Address): Promise<string> {
+  /** @throws KeyspanError KeyspanUsage, KeyspanConfig */
+  open(wanted: Address & { readonly withTicket?: boolean | undefined }): Promise<ConsoleLinks> {
     if (wanted.bind !== undefined && isIP(wanted.bind) === 0) {
       throw new KeyspanError('KeyspanUsage', '--bind must be an IP address, such as 0.0.0.0.');
     }
     return this.#turns.run('', async () => {
-      const { bind, port, secret } = await this.#moveTo(wanted);
+      const { server, at } = await this.#moveTo(wanted);
+      const { bind, port, secret } = at;
       this.#parts.events.operatorEvent({
         action: 'console open',
         target: originAt('http', bind, port),
       });
-      const host = isWildcardAddress(bind) ? LOOPBACK : bind;
-      return `${originAt('http', host, port)}/#secret=${secret}`;
+      const origin = originAt('http', isWildcardAddress(bind) ? LOOPBACK : bind, port);
+      const ticketUrl = wanted.withTicket && `${origin}/#ticket=${server.tickets.issue()}`;
+      return { url: `${origin}/#secret=${secret}`, ...(ticketUrl && { ticketUrl }) };
     });
   }
 
@@ -111,10 +111,11 @@ export class WebConsole implements AsyncDisposable {
     await this.#turns.run('', () => this.#stop());
   }
 
-  async #moveTo(wanted: Address): Promise<Listening['at']> {
-    const current = this.#listening?.at;
+  async #moveTo(wanted: Address): Promise<Listening> {
+    const listening = this.#listening;
+    const current = listening?.at;
     const { bind = current?.bind ?? LOOPBACK, port } = wanted;
-    if (current?.bind === bind && (!port || port === current.port)) return current;
+    if (listening?.at.bind === bind && (!port || port === listening.at.port)) return listening;
     const saved = readSavedConsole(this.#parts.config.home);
     const secret = saved?.secret ?? randomBytes(SECRET_BYTES).toString('base64url');
     const listen = (at: number): Promise<Listening> => this.#listen({ bind, port: at, secret });
@@ -129,7 +130,7 @@ export class WebConsole implements AsyncDisposable {
       throw error;
     }
     this.#save(saved?.isWatched ?? false);
-    return this.#listening.at;
+    return this.#listening;
   }
 
   async #listen({ bind, port, secret }: Listening['at']): Promise<Listening> {
@@ -137,6 +138,7 @@ export class WebConsole implements AsyncDisposable {
     const server = new ConsoleServer({
       secret,
       names: isLoopback(bind) ? undefined : [hostname(), ...config.names],
+      isOtherUser: (socket) => identifyPeer(socket, 'checked') === 'other-user',
       assets: await readAssets(),
       actions: this.#actions,
       stream: (response) => feed.add(response),

@@ -15,6 +15,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture, type FixtureOptions } from '../support/daemon/daemon-fixture.js';
 import { testedFile, testedNode } from '../support/daemon/tested-copy.js';
+import { needsOneMachine } from '../support/machines/follower.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -133,7 +134,16 @@ test('in a permanent home, the secret opens nothing to another user', MANY_STEPS
   });
 });
 
-test('the same holds over IPv6', async ({ skip }) => {
+test("another user who reads the browser's command line cannot use its ticket", async () => {
+  const { daemon } = await start({ ephemeral: true });
+  const { ticketUrl = '' } = await callOperator(daemon.home, 'ConsoleOpen', { withTicket: true });
+  const [origin, ticket] = ticketUrl.split('/#ticket=');
+  const words = ['-X', 'POST', '-H', `Authorization: Bearer ${ticket}`, `${origin}/api/SignIn`];
+  expect(await curl(asOther, ...words)).toContain('AccessDeniedException');
+  expect(await curl(asOwner, ...words)).toContain('"secret"');
+});
+
+test('the secret is refused over IPv6 too', async ({ skip }) => {
   skip(!listOwnAddresses().includes('::1'), 'this machine has no IPv6');
   const { endpoints } = await start({ bind: '::1' });
   const url = endpoints.aws.replace('127.0.0.1', '[::1]');
@@ -146,6 +156,7 @@ test.each<FixtureOptions>([
   { auth: 'any' },
   { env: { KEYSPAN_TRUST_LOCAL_USERS: 'true' } },
 ])('with %j, every user has the secret', async (options) => {
+  if (options.ephemeral) needsOneMachine('no home is ephemeral');
   const { endpoints } = await start(options);
   expect(await listKeys(asOther, endpoints.aws)).toContain('"Keys"');
 });

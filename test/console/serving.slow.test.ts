@@ -146,7 +146,7 @@ describe('keyspan load', () => {
 });
 
 describe('keyspan console', () => {
-  test('opens the same address in $BROWSER, and keeps the secret private', async () => {
+  test('gives $BROWSER a ticket, and keeps the secret private', async () => {
     const [browser, opened] = [installation.path('browser'), installation.path('opened')];
     writeFileSync(browser, `#!/bin/sh\necho "$1" > ${opened}\n`);
     chmodSync(browser, 0o755);
@@ -155,7 +155,17 @@ describe('keyspan console', () => {
       env: { BROWSER: browser },
     });
     expect(stdout.toString()).toBe(`${url.href}\n`);
-    await expect.poll(() => readFileSync(opened, 'utf8')).toBe(`${url.href}\n`);
+    await expect.poll(() => readFileSync(opened, 'utf8')).toMatch(/\/#ticket=[\w-]{43}\n$/);
+    const ticket = readFileSync(opened, 'utf8').trim().replace(`${url.origin}/#ticket=`, '');
+    const headers = { authorization: `Bearer ${ticket}` };
+    expect((await send('/api/KeyList', headers, '{}')).status).toBe(401);
+    expect((await send('/api/SignIn', signedIn(), '')).status).toBe(401);
+    expect((await send('/api/SignIn', { ...headers, origin: 'http://a.test' }, '')).status).toBe(
+      403,
+    );
+    const { body } = await send('/api/SignIn', headers, '');
+    expect(url.hash).toBe(`#secret=${JSON.parse(body).secret}`);
+    expect((await send('/api/SignIn', headers, '')).status).toBe(401);
     expect(url.hostname).toBe('127.0.0.1');
     expect(statSync(savedFile()).mode & 0o777).toBe(0o600);
     expect((await output('logs')) + (await output('audit', 'tail', '-n', '1000'))).not.toContain(

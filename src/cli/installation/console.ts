@@ -40,12 +40,13 @@ async function runConsole(options: ConsoleOptions): Promise<number> {
   if (options.close) {
     return printResult(options, await callOperator(home, 'ConsoleClose'), 'The console is closed.');
   }
-  const { url } = await callOperator(home, 'ConsoleOpen', {
+  const { url, ticketUrl } = await callOperator(home, 'ConsoleOpen', {
     bind: options.bind,
     port: options.port,
+    withTicket: !options.url,
   });
   printResult(options, { url }, url);
-  if (!options.url && !(await openBrowser(url))) {
+  if (ticketUrl !== undefined && !(await openBrowser(ticketUrl))) {
     note('No browser could be started. Open this address in yours; it signs you in.');
   }
   return EXIT.ok;

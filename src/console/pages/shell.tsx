@@ -8,10 +8,10 @@ import { Navigation } from './navigation.js';
 import { PAGES } from './pages.js';
 import { connection, installation } from './state/live.js';
 import { currentPage } from './state/route.js';
-import { secret } from './state/secret.js';
+import { secret, ticketState } from './state/secret.js';
 
 export function Shell() {
-  if (secret.value === undefined) return <SignIn />;
+  if (secret.value === undefined) return ticketState.value === 'sent' ? null : <SignIn />;
   const page = PAGES.find(({ path }) => path === currentPage.value) ?? PAGES[0];
   return (
     <div class="shell">
@@ -89,6 +89,12 @@ const SignIn = () => (
   <main class="sign-in">
     <Brand />
     <h1>Sign in from the command line</h1>
+    {ticketState.value === 'refused' && (
+      <Notice tone="bad" role="alert">
+        This address could not sign you in. It works only once, for a few minutes, and not for other
+        users of the machine.
+      </Notice>
+    )}
     <p>
       This tab does not have the console's secret. The following command opens the console signed
       in. With <code>--url</code> it prints an address that you can paste here.

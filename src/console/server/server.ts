@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { Events } from '../../audit/events.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -9,6 +9,7 @@ import { closeHttp, listen } from '../../core/network/server.js';
 import { replyWithError, serveAction } from '../../operator/json-actions.js';
 import type { Asset } from './assets.js';
 import { hasSecret, isOwnHost, isSameOrigin, SECURITY_HEADERS } from './guards.js';
+import { Tickets } from './tickets.js';
 
 /** Runs an action for the page at the address `peer`. */
 export type PageAction = (params: unknown, peer: string) => Promise<object>;
@@ -17,6 +18,8 @@ export interface ConsoleServerOptions {
   readonly secret: string;
   /** see `isOwnHost` */
   readonly names: readonly string[] | undefined;
+  /** whether a connection is known to be another user's, who may have read a ticket */
+  readonly isOtherUser: (socket: Socket) => boolean;
   readonly assets: ReadonlyMap<string, Asset>;
   readonly actions: ReadonlyMap<string, PageAction>;
   /** sends live frames until the response is closed */
@@ -29,10 +32,12 @@ const REFUSALS = {
   host: [403, 'The console does not answer to this host name. Use its IP address, or up --name.'],
   origin: [403, 'The console does not accept requests from other pages.'],
   secret: [401, 'The secret is missing or wrong. Run: keyspan console'],
+  ticket: [401, 'The ticket is used up, too old, or not yours. Run: keyspan console'],
 } as const;
 
 /** Serves the console's files to anyone, and its API to those who have the secret. */
 export class ConsoleServer implements AsyncDisposable {
+  readonly tickets = new Tickets();
   readonly #options: ConsoleServerOptions;
   readonly #server: Server;
 
@@ -72,6 +77,7 @@ export class ConsoleServer implements AsyncDisposable {
     if (!isOwnHost(request.headers.host, names)) return this.#refuse('host', response);
     if (!isSameOrigin(request)) return this.#refuse('origin', response);
     if (!path.startsWith('/api/')) return this.#serveAsset(path, response);
+    if (path === '/api/SignIn') return this.#signIn(request, response);
     if (!hasSecret(request, secret)) return this.#refuse('secret', response);
     if (path === '/api/live' && request.method === 'GET') return this.#options.stream(response);
     const action = this.#options.actions.get(path.slice('/api/'.length));
@@ -79,6 +85,14 @@ export class ConsoleServer implements AsyncDisposable {
     void serveAction(response, action && ((params) => action(params, peer)), {
       log: this.#options.log,
     });
+  }
+
+  #signIn({ headers, socket }: IncomingMessage, response: ServerResponse): void {
+    const { secret, isOtherUser, log } = this.#options;
+    const ticket = headers.authorization?.replace(/^Bearer /, '') ?? '';
+    if (isOtherUser(socket) || !this.tickets.redeem(ticket))
+      return this.#refuse('ticket', response);
+    void serveAction(response, async () => ({ secret }), { log });
   }
 
   #serveAsset(path: string, response: ServerResponse): void {

@@ -3,6 +3,8 @@ export const CONSOLE_LIMITS = {
   console_connections_max: 128,
   /** pages that receive live updates at the same time */
   console_pages_max: 16,
+  /** how long a browser has to use the address that `keyspan console` gave it */
+  console_ticket_ms: 300_000,
   console_frame_interval_ms: 500,
   /** a change is sent after this time, together with others that follow it closely */
   console_change_delay_ms: 50,

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { int, object, optional, orElse, text } from '../schema.js';
+import { flag, int, object, optional, orElse, text } from '../schema.js';
 
 /** The operator's actions behind `keyspan console` and `keyspan load`. */
 export const CONSOLE_ACTIONS = {
@@ -9,9 +9,9 @@ export const CONSOLE_ACTIONS = {
     object({
       bind: optional(text({ max: 64 })),
       port: optional(int({ min: 0, max: 65_535 })),
+      withTicket: optional(flag),
     }),
-    // the URL has the secret in its fragment
-    returns<{ readonly url: string }>(),
+    returns<ConsoleLinks>(),
   ),
   /** stops listening, and invalidates the secret */
   ConsoleClose: action(object({}), returns()),
@@ -34,6 +34,13 @@ export const CONSOLE_ACTIONS = {
     { console: 'button' },
   ),
 };
+
+export interface ConsoleLinks {
+  /** has the secret in its fragment */
+  readonly url: string;
+  /** only with `withTicket`: signs in one tab, and may be passed on a command line */
+  readonly ticketUrl?: string;
+}
 
 export interface LoadStatus {
   readonly action: 'Encrypt' | 'GenerateRandom';

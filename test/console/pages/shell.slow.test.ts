@@ -1,5 +1,7 @@
 // @module-tag chrome
 import { beforeAll, describe, expect, test } from 'vitest';
+import { findHome } from '../../../src/home/find-home.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { ConsolePage } from '../../support/daemon/console-page.js';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';
 
@@ -69,6 +71,24 @@ describe('signing in', () => {
     await stranger.sees('Active HSMs');
     expect(stranger.problems).toEqual([]);
     await stranger.page.close();
+  });
+
+  test('works once with a ticket, and then survives a reload', async () => {
+    const home = findHome(suite.scene.installation.home);
+    const { ticketUrl = '' } = await callOperator(home, 'ConsoleOpen', { withTicket: true });
+    const first = await ConsolePage.open(suite.browser, ticketUrl);
+    await first.sees('Active HSMs');
+    expect(first.page.url()).not.toMatch(/ticket|secret/);
+    await first.page.reload();
+    await first.sees('Active HSMs');
+    const second = await ConsolePage.open(suite.browser, ticketUrl);
+    await second.sees('It works only once', second.page.getByRole('alert'));
+    await second.expectAccessible();
+    await first.page.goto(ticketUrl);
+    await first.go('clock');
+    await first.sees('Due next');
+    expect([...first.problems, ...second.problems]).toEqual([]);
+    await Promise.all([first.page.close(), second.page.close()]);
   });
 
   test('survives a restart of the daemon under an open page', async () => {

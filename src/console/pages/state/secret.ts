@@ -5,13 +5,30 @@ const NAME = 'secret';
 /** It is kept in the tab's session storage, which survives a reload and is not shared by ports. */
 export const secret = signal(sessionStorage.getItem(NAME) ?? undefined);
 
+/** What has become of a ticket in the address, unless it has brought the secret. */
+export const ticketState = signal<'sent' | 'refused' | undefined>(undefined);
+
 /** Moves a secret out of the address bar, so that it is not in bookmarks or on screenshots. */
 export function takeSecretFromAddress(): void {
-  const [, given] = /^#secret=([\w-]+)$/.exec(location.hash) ?? [];
+  const [, kind, given] = /^#(secret|ticket)=([\w-]+)$/.exec(location.hash) ?? [];
   if (given === undefined) return;
   history.replaceState(null, '', '#/');
+  if (kind === 'secret') return keepSecret(given);
+  ticketState.value = 'sent';
+  redeemTicket(given).then(keepSecret, () => (ticketState.value = 'refused'));
+}
+
+async function redeemTicket(ticket: string): Promise<string> {
+  const headers = { authorization: `Bearer ${ticket}` };
+  const response = await fetch('api/SignIn', { method: 'POST', headers });
+  if (!response.ok) throw new Error('The ticket was refused.');
+  return ((await response.json()) as { secret: string }).secret;
+}
+
+function keepSecret(given: string): void {
   sessionStorage.setItem(NAME, given);
   secret.value = given;
+  ticketState.value = undefined;
 }
 
 export function forgetSecret(): void {
