@@ -26,6 +26,7 @@ const ATTRIBUTES = {
   O: '55040a',
   OU: '55040b',
   CN: '550403',
+  UID: '0992268993f22c640101',
 } as const;
 
 /** A distinguished name. Its attributes keep their order. */

@@ -82,7 +82,6 @@ export async function openOperatorSocket(
     ...faultHandlers(context.faults, clusters),
     ...recorder.handlers(),
     ...backupHandlers({ ...context, ...hsms, region: config.region, nameLost }),
-    ...certificateHandlers(config.home, secrets, events, context.store),
     ...csrHandlers(hsms.control, secrets, events),
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
@@ -197,18 +196,16 @@ export function serviceHandlers(
   };
   const roles = new Roles({ callers, account, events, simulated, isEphemeral: config.ephemeral });
   parts.recorder.roles = roles;
+  const { secrets } = context;
+  const certificateParts = { store, events, secrets, directory: callers.directory };
   let snapshots: InstallationSnapshots | undefined;
   return {
     ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, control, search, recovery, account, region }),
     ...discardHandlers({ kms, clusters, recovery, events }),
     ...credentialHandlers({ callers, account, events }),
-    ...revocationHandlers({
-      store,
-      events,
-      secrets: context.secrets,
-      directory: callers.directory,
-    }),
+    ...certificateHandlers({ ...certificateParts, home: config.home }),
+    ...revocationHandlers(certificateParts),
     ...roles.handlers(),
     ...reviewHandlers({ ...context, ...parts.served, hsms: parts.hsms }),
     ...seedHandlers(parts.seedTarget),

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Events } from '../audit/events.js';
+import { markOwner, type CertificateOwners } from '../auth/callers/certificate-owners.js';
 import { PrincipalRevocations } from '../auth/callers/revocations.js';
 import { isActivated } from '../cluster/records/cluster-states.js';
 import { USERS } from '../cluster/records/new-cluster.js';
@@ -24,14 +25,24 @@ interface CertificateRequest {
   readonly kmsOnly?: boolean | undefined;
 }
 
+interface CertificateParts {
+  readonly home: Home;
+  readonly store: Store;
+  readonly directory: CertificateOwners;
+  readonly secrets: Secrets;
+  readonly events: Events;
+}
+
 /** Issues client certificates, for any valid principal. */
-export function certificateHandlers(home: Home, secrets: Secrets, events: Events, store: Store) {
+export function certificateHandlers({ home, store, directory, secrets, events }: CertificateParts) {
   const records = new CertificateRecords(store);
   const revocations = new PrincipalRevocations(store);
   const certifyAt = async (params: CertificateRequest, issuedAtMs: number) => {
-    const { arn } = parsePrincipal(params.principal);
+    const principal = parsePrincipal(params.principal);
+    const { arn } = principal;
     const authority = await secrets.authority('clients');
-    const issued = certifyClient({ ...params, authority, principal: arn, issuedAtMs });
+    const ownerMark = markOwner(directory, principal);
+    const issued = certifyClient({ ...params, authority, principal: arn, ownerMark, issuedAtMs });
     const record = toCertificateRecord(new X509Certificate(issued.certificate));
     // a certificate of `--as` ends with its access key, so the operator need not track it
     if (params.accessKeyId === undefined) await records.add(record);

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { Events } from '../audit/events.js';
+import { hasLostOwner } from '../auth/callers/certificate-owners.js';
 import {
   toCertificateRecord,
   type CertificateRecord,
@@ -116,11 +117,13 @@ function describeCertificate(
   directory: Directory,
 ): ClientCertificateStatus {
   const principal = readPrincipal(record.principal);
+  const isOrphaned = principal && hasLostOwner(directory, principal, record.ownerMark);
+  const unexpiredState = isOrphaned ? 'orphaned' : 'valid';
   const status: ClientCertificateStatus = {
     serial: record.serial,
     principal: record.principal,
     principalExists: principal !== undefined && directory.findId(principal) !== undefined,
-    state: record.notAfterMs < Date.now() ? 'expired' : 'valid',
+    state: record.notAfterMs < Date.now() ? 'expired' : unexpiredState,
     notBefore: new Date(record.notBeforeMs).toISOString(),
     notAfter: new Date(record.notAfterMs).toISOString(),
     ...(record.kmsOnly && { kmsOnly: true }),

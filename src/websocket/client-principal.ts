@@ -1,6 +1,7 @@
 import type { TLSSocket } from 'node:tls';
 import { KMS_ONLY_URI } from '../core/client-certificate-format.js';
 import { KeyspanError } from '../core/errors.js';
+import { hasLostOwner, type CertificateOwners } from '../auth/callers/certificate-owners.js';
 import { INVALID_TOKEN, type AccessKeys } from '../auth/callers/credentials.js';
 import { readPrincipal, type Principal } from '../auth/principal.js';
 import type { AuthenticatedCaller } from './signed-upgrade.js';
@@ -18,6 +19,12 @@ export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
   return names.length === 1 ? readPrincipal(names[0] ?? '') : undefined;
 }
 
+interface CertificateChecks {
+  readonly revocations: Revocations;
+  readonly owners: CertificateOwners;
+  readonly keys: AccessKeys | undefined;
+}
+
 /**
  * Identifies a caller by its client certificate.
  * @returns undefined unless the certificate is from the client CA and names a principal
@@ -25,8 +32,7 @@ export function readClientPrincipal(socket: TLSSocket): Principal | undefined {
  */
 export function readCertifiedCaller(
   socket: TLSSocket,
-  revocations: Revocations,
-  keys: AccessKeys | undefined,
+  { revocations, owners, keys }: CertificateChecks,
 ): AuthenticatedCaller | undefined {
   const principal = readClientPrincipal(socket);
   if (!principal) return undefined;
@@ -34,6 +40,7 @@ export function readCertifiedCaller(
   const certificate = socket.getPeerCertificate();
   const { serialNumber } = certificate;
   const notAfterMs = Date.parse(certificate.valid_to);
+  const { UID: ownerMark } = certificate.subject as { UID?: string };
   const isRevoked = revocations.watch({
     serial: serialNumber,
     principal,
@@ -49,7 +56,13 @@ export function readCertifiedCaller(
     if (Date.now() > notAfterMs) {
       throw new KeyspanError('UnrecognizedClientException', describeExpiry(notAfterMs));
     }
-    bound?.check();
+    if (bound) return bound.check();
+    if (hasLostOwner(owners, principal, ownerMark)) {
+      const message =
+        `The client certificate ${serialNumber} has lost its owner: ` +
+        `${principal.arn} was deleted or renamed.`;
+      throw new KeyspanError('UnrecognizedClientException', message);
+    }
   };
   check();
   if (bound) return { principal: bound.principal, check };

@@ -54,6 +54,7 @@ import { isAllowedForKmsOnly, isKnownBeyondKms, KMS_ONLY_REFUSAL } from './kms-o
 import { serializeRequest, type Idempotency } from './idempotency.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/network/server.js';
+import type { CertificateOwners } from '../auth/callers/certificate-owners.js';
 import type { Revocations } from '../auth/callers/revocations.js';
 import type { VpcEndpoint } from '../auth/request-origin.js';
 
@@ -65,6 +66,7 @@ export interface WebSocketEndpointOptions {
    */
   readonly callers?: SignatureVerification | undefined;
   readonly revocations: Revocations;
+  readonly owners: CertificateOwners;
   readonly installation: Parameters<typeof isGuest>[1];
   readonly vpcEndpoint?: VpcEndpoint | undefined;
   readonly dataPlane: Pick<DataPlane, 'perform' | 'getUser'>;

@@ -133,9 +133,9 @@ export class WebSocketEndpoint {
     socket: TLSSocket,
     region: string,
   ): AuthenticatedCaller | Refusal {
-    const { callers, revocations, events } = this.#options;
+    const { callers, revocations, owners, events } = this.#options;
     try {
-      const certified = readCertifiedCaller(socket, revocations, callers?.keys);
+      const certified = readCertifiedCaller(socket, { revocations, owners, keys: callers?.keys });
       if (certified) return certified;
       return callers && isSigned(request) ? signedCaller(request, region, callers) : NO_CREDENTIALS;
     } catch (error) {

@@ -5,6 +5,7 @@ import { createHmac } from 'node:crypto';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { query } from '../support/aws/query-client.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
@@ -45,6 +46,7 @@ function useClients(release: string, endpoint: string) {
 describe.each(RELEASES)('before its certificates expire, a home of %s', (release) => {
   let daemon: DaemonFixture;
   let home: string;
+  let endpoint: string;
   let runAs: ReturnType<typeof useClients>;
 
   beforeAll(async () => {
@@ -52,7 +54,8 @@ describe.each(RELEASES)('before its certificates expire, a home of %s', (release
     const { endpoints } = await daemon.up({ port: 0, xksPort: 0, env: fakeDate(CLIENTS_DATE) });
     await daemon.allActive();
     home = daemon.home.root;
-    runAs = useClients(release, endpoints.aws);
+    endpoint = endpoints.aws;
+    runAs = useClients(release, endpoint);
   });
   afterAll(() => daemon?.[Symbol.asyncDispose]());
 
@@ -69,6 +72,16 @@ describe.each(RELEASES)('before its certificates expire, a home of %s', (release
       },
     });
     expect(code, String(stdout)).toBe(0);
+  });
+
+  test('ends those folders with their user, until a snapshot brings the user back', async () => {
+    const date = new Date((await fetch(`${endpoint}/ping`)).headers.get('date') ?? '');
+    await quickKeyspan(['snapshot', 'take', 'named'], { home });
+    const names = { UserName: 'seeded', NewUserName: 'renamed' };
+    await query(endpoint, 'iam', 'UpdateUser', names, { date });
+    expect((await runAs('kept', DESCRIBE_KEY)).output).toContain('has lost its owner');
+    await quickKeyspan(['snapshot', 'restore', 'named'], { home });
+    expect(await runAs('kept', DESCRIBE_KEY)).toEqual(DESCRIBED);
   });
 
   if (release === '0.9.0') return;

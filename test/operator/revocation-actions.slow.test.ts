@@ -53,12 +53,32 @@ test('a revocation ends one certificate, and outlasts a restore and a restart', 
   expect(await spared.users()).not.toEqual([]);
 });
 
-test("a deleted user's certificate stays valid, and the list marks it", async () => {
-  await iam('CreateUser', { UserName: 'gone' });
-  const clientDir = await issueFolder(daemon.home.root, { principal: 'user/gone' });
-  expect(await findListed('gone')).toMatchObject({ principalExists: true });
-  await iam('DeleteUser', { UserName: 'gone' });
-  expect(await run('cert list')).toMatch(/valid .*user\/gone \(deleted, or never in IAM\)/);
+const ORPHANED = { ...REVOKED, message: expect.stringMatching(/has lost its owner/) };
+const TRUST = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Principal: { AWS: '123456789012' }, Action: 'sts:AssumeRole' }],
+});
+
+test.each([
+  ['user/gone', 'User', { UserName: 'gone' }, {}],
+  ['role/retired', 'Role', { RoleName: 'retired' }, { AssumeRolePolicyDocument: TRUST }],
+])('the certificate of %s ends with it, and returns only with it', async (...row) => {
+  const [principal, kind, name, more] = row;
+  await iam(`Create${kind}`, { ...name, ...more });
+  const clientDir = await issueFolder(daemon.home.root, { principal });
+  await using client = await KeyspanClient.connect({ clientDir });
+  await run(`snapshot take with-${kind}`);
+  await iam(`Delete${kind}`, name);
+  await expect(client.users()).rejects.toMatchObject(ORPHANED);
+  expect(await findListed(principal)).toMatchObject({ state: 'orphaned', principalExists: false });
+
+  await iam(`Create${kind}`, { ...name, ...more });
+  await expect(KeyspanClient.connect({ clientDir })).rejects.toMatchObject(ORPHANED);
+  const namesakes = await issueFolder(daemon.home.root, { principal });
+  await using namesake = await KeyspanClient.connect({ clientDir: namesakes });
+
+  await run(`snapshot restore with-${kind}`);
+  await expect(namesake.users()).rejects.toMatchObject(ORPHANED);
   await (await KeyspanClient.connect({ clientDir })).close();
 });
 
@@ -103,6 +123,14 @@ test('a revoked certificate loses its PKCS #11 stream', async () => {
   const read = (name: string) => readFileSync(join(folder, name), 'utf8');
   const identity = { certificate: read('client.crt'), privateKey: read('client.key') };
   await expectStreamEnded(identity, () => run(`cert revoke ${folder}`));
+});
+
+test("a deleted user's certificate loses its PKCS #11 stream", async () => {
+  await iam('CreateUser', { UserName: 'streamer' });
+  const folder = await issueFolder(daemon.home.root, { principal: 'user/streamer' });
+  const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+  const identity = { certificate: read('client.crt'), privateKey: read('client.key') };
+  await expectStreamEnded(identity, () => iam('DeleteUser', { UserName: 'streamer' }));
 });
 
 test('a deleted access key loses its PKCS #11 stream', async () => {

@@ -105,10 +105,15 @@ describe('a certified caller', () => {
     const socket = { authorized: true, getPeerCertificate: () => x509.toLegacyObject() };
     const key = { id: BOUND.OU, secret: Buffer.of(), principal: parsePrincipal(ROOT) };
     const keys = new Map([[key.id, key]]);
-    const connect = () =>
-      readCertifiedCaller(socket as TLSSocket, revocations, { find: (id) => keys.get(id) });
+    const holders: { current?: string; former?: string } = { current: 'AIDAFIRST' };
+    const checks = {
+      revocations,
+      owners: { findNameHolders: () => holders },
+      keys: { find: (id: string) => keys.get(id) },
+    };
+    const connect = () => readCertifiedCaller(socket as TLSSocket, checks);
     const revoke = (arn: string) => new PrincipalRevocations(store).revoke(parsePrincipal(arn), []);
-    return { x509, store, keys, connect, revoke };
+    return { x509, store, keys, holders, connect, revoke };
   }
   type Client = Awaited<ReturnType<typeof makeClient>>;
 
@@ -137,6 +142,13 @@ describe('a certified caller', () => {
       undefined,
       ({ revoke }) => revoke('arn:aws:iam::123456789012:role/Deploy'),
     ],
+    [
+      'another user has its name',
+      ALICE,
+      { CN: 'client', UID: 'AIDAFIRST' },
+      ({ holders }) => (holders.current = 'AIDASECOND'),
+    ],
+    ['its name has been given up', ALICE, undefined, ({ holders }) => (holders.former = 'AIDA')],
     ['the root of --as is revoked', ROOT, BOUND, ({ revoke }) => revoke(ROOT)],
     ['the access key of --as is gone', ROOT, BOUND, ({ keys }) => keys.clear()],
   ])('is refused once %s, also on an open connection', async (_, arn, subject, end) => {

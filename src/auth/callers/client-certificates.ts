@@ -25,11 +25,11 @@ import { waitForAllCaches } from '../../store/watch-cache.js';
 
 const { issuedCertificates: ISSUED, revokedCertificates: REVOKED } = KEYSPACE;
 
-const VERSION = 2;
+const VERSION = 3;
 
 /** Its times are real time, in milliseconds since 1970. */
 const schema = object({
-  v: oneOf(1, VERSION),
+  v: oneOf(1, 2, VERSION),
   /** in upper-case hex, as OpenSSL prints it */
   serial: text({ max: 64 }),
   principal: text({ max: 2_048 }),
@@ -38,6 +38,8 @@ const schema = object({
   revokedMs: nullable(int({ min: 0 })),
   /** new in version 2 */
   kmsOnly: optional(flag),
+  /** new in version 3; see certificate-owners.ts */
+  ownerMark: optional(text({ max: 128 })),
 });
 export type CertificateRecord = Omit<Infer<typeof schema>, 'v'>;
 
@@ -80,6 +82,7 @@ export const toCertificateRecord = (certificate: X509Certificate): CertificateRe
   notAfterMs: Date.parse(certificate.validTo),
   revokedMs: null,
   ...(isKmsOnly(certificate.subjectAltName) && { kmsOnly: true }),
+  ownerMark: /^UID=(.+)$/m.exec(certificate.subject)?.[1],
 });
 
 /** The replacement of a home's certificate is newer than its backdated start suggests. */

@@ -19,6 +19,7 @@ import {
   absent,
   decodeIamRecord,
   iamArn,
+  putFormerHolder,
   putRole,
   type DeletionsRecord,
   type PolicyHolder,
@@ -46,6 +47,11 @@ interface CachedPrincipal {
 interface AddedPolicy {
   readonly arn: string;
   readonly document: PolicyDocument;
+}
+
+interface NameHolders {
+  readonly current?: string | undefined;
+  readonly former?: string | undefined;
 }
 
 type RecordOfKind<K extends DirectoryEntry['kind']> = Extract<DirectoryEntry, { readonly kind: K }>;
@@ -141,6 +147,19 @@ export class Directory implements Identities, AsyncDisposable {
     const name = lastPart(names.at(-1) ?? arn);
     const found = type === 'User' ? this.user(account, name) : this.role(account, name);
     return found && iamArn(found.kind, found);
+  }
+
+  /**
+   * The ids of the user or role that has a principal's name, whatever its path, and of the last one
+   * that has given it up.
+   * @throws the same error as `of`
+   */
+  findNameHolders({ type, account, arn, names }: Principal): NameHolders {
+    if (type === 'Account') return {};
+    const kind = type === 'User' ? 'user' : 'role';
+    const name = lastPart(names.at(-1) ?? arn);
+    const former = this.#record(KEYSPACE.iamFormerHolder(kind, account, name), 'former-holder');
+    return { current: this[kind](account, name)?.id, former: former?.id };
   }
 
   hasPrincipals(account: string): boolean {
@@ -256,12 +275,21 @@ export class Directory implements Identities, AsyncDisposable {
       within(this.#reached(revision), deadline, 'waiting for the change to become visible');
     const commit = async (): Promise<void> => {
       const turn = await this.#quotas.guard();
-      await waitFor(await this.#store.commit(joinParts(decide(), turn)));
+      const part = decide();
+      await waitFor(await this.#store.commit(joinParts(part, this.#noteFreedNames(part), turn)));
     };
     await retryOnConflict(commit, async () => {
       await this.#quotas.refresh();
       await waitFor(await currentRevision(this.#store));
     });
+  }
+
+  /** Records each user or role that a commit deletes or renames, which ends its certificates. */
+  #noteFreedNames({ writes }: CommitPart): CommitPart {
+    const freed = writes.flatMap(({ op, key }) =>
+      op === 'delete' ? (this.#record(key, 'user') ?? this.#record(key, 'role') ?? []) : [],
+    );
+    return { compares: [], writes: freed.map(putFormerHolder) };
   }
 
   async #reached(revision: number): Promise<void> {

@@ -107,6 +107,8 @@ const deletionsSchema = object({
     { max: LIMITS.iam_deletion_tasks_max },
   ),
 });
+/** The last user or role that has given up a name. Client certificates depend on it. */
+const formerHolderSchema = object({ v: oneOf(VERSION), id: word });
 /** The organization that an account belongs to. */
 const organizationSchema = object({ v: oneOf(VERSION), id: word, path: word });
 
@@ -138,6 +140,7 @@ export type StoredIamRecord = PolicyHolder | StoredPolicy | StoredProfile;
 export type DirectoryEntry =
   | StoredIamRecord
   | (Organization & { readonly kind: 'organization' })
+  | { readonly kind: 'former-holder'; readonly id: string }
   | (DeletionsRecord & { readonly kind: 'role-deletions' });
 
 export const iamArn = (
@@ -157,6 +160,7 @@ export function decodeIamRecord(entry: Entry): DirectoryEntry {
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
   }
   if (kind === 'role-deletions') return { ...decodeValue(entry.value, deletionsSchema), kind };
+  if (kind === 'former-holder') return { ...decodeValue(entry.value, formerHolderSchema), kind };
   if (kind === 'organization') return { ...decodeValue(entry.value, organizationSchema), kind };
   if (kind === 'role') {
     const record = decodeValue(entry.value, roleSchema);
@@ -243,6 +247,11 @@ export const putOrganization = (member: string, organization: Organization): Put
   op: 'put',
   key: KEYSPACE.iamOrganization(member),
   value: encodeValue(VERSION, pickFields(organization, ['id', 'path'])),
+});
+export const putFormerHolder = (holder: StoredPrincipal): Put => ({
+  op: 'put',
+  key: KEYSPACE.iamFormerHolder(holder.kind, holder.account, holder.name),
+  value: encodeValue(VERSION, { id: holder.id }),
 });
 
 /** The changed fields of a user, group or role. Groups have no boundary and no tags. */

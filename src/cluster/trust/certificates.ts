@@ -215,6 +215,8 @@ interface ClientTerms {
   readonly days: number;
   /** the access key that the certificate stands for, which becomes the subject's OU */
   readonly accessKeyId?: string | undefined;
+  /** see src/auth/callers/certificate-owners.ts; it becomes the subject's UID */
+  readonly ownerMark?: string | undefined;
   readonly kmsOnly?: boolean | undefined;
   readonly issuedAtMs?: number;
 }
@@ -233,10 +235,14 @@ export const recertifyClient = (certificate: X509Certificate, terms: ClientTerms
   certifyClientKey(certificate.publicKey.export(SPKI), terms, readSerialNumber(certificate));
 
 function certifyClientKey(spki: Uint8Array, terms: ClientTerms, serial?: Buffer): string {
-  const { authority, principal, days, accessKeyId, kmsOnly, issuedAtMs } = terms;
+  const { authority, principal, days, accessKeyId, ownerMark, kmsOnly, issuedAtMs } = terms;
   return issue({
     serial,
-    subject: { ...emulated('client'), ...(accessKeyId !== undefined && { OU: accessKeyId }) },
+    subject: {
+      ...emulated('client'),
+      ...(accessKeyId !== undefined && { OU: accessKeyId }),
+      ...(ownerMark !== undefined && { UID: ownerMark }),
+    },
     spki,
     issuer: authority,
     days,

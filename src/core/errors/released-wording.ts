@@ -14,7 +14,7 @@ interface ReceivedError {
 /** Each pattern is matched against `CODE: MESSAGE`, and the first match wins. */
 const DETAILS: readonly (readonly [RegExp, ErrorDetail])[] = [
   [
-    /client certificate (?:\w+ has been revoked|expired)/,
+    /client certificate (?:\w+ has (?:been revoked|lost its owner)|expired)/,
     { kind: 'client-certificate', isWithdrawn: true },
   ],
   [

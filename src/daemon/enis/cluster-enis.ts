@@ -68,6 +68,7 @@ export class ClusterEnis implements AsyncDisposable {
       callers: served.callers,
       vpcEndpoint: served.callers.vpcEndpoint,
       revocations: served.revocations,
+      owners: served.callers.directory,
       installation: served.installation,
       dataPlane,
       cluster: cluster.id,

@@ -35,8 +35,8 @@ export interface ClientCertificateStatus {
   readonly principal: string;
   /** false if IAM has no such user or role, because it was deleted or never created */
   readonly principalExists: boolean;
-  /** by the machine's clock, which TLS uses */
-  readonly state: 'valid' | 'expired' | 'revoked';
+  /** by the machine's clock, which TLS uses. `orphaned` if its user or role is gone */
+  readonly state: 'valid' | 'expired' | 'revoked' | 'orphaned';
   /** ISO 8601, UTC */
   readonly notBefore: string;
   readonly notAfter: string;

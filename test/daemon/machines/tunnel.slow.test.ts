@@ -9,6 +9,7 @@ import { connect } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { packageFile } from '../../../src/core/package-file.js';
+import { query } from '../../support/aws/query-client.js';
 import { issueFolder } from '../../support/daemon/client-folder.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { freePort } from '../../support/free-port.js';
@@ -78,6 +79,16 @@ test('a client folder works with every machine', MANY_STEPS, async () => {
     await using atB = await KeyspanClient.connect({ clientDir: leaver, tunnel: b.url });
     await b.operate('PrincipalRevoke', { principal: 'arn:aws:iam::123456789012:user/leaver' });
     for (const open of [atB, atA]) await expect(open.call('ListKeys')).rejects.toThrow(/revoked/);
+  });
+
+  await step("and the deletion of a certificate's user", async () => {
+    await query(b.url, 'iam', 'CreateUser', { UserName: 'gone' });
+    const gone = await issueFolder(b.home, { principal: 'user/gone' });
+    await using atA = await KeyspanClient.connect({ clientDir: gone, tunnel: a.url });
+    await using atB = await KeyspanClient.connect({ clientDir: gone, tunnel: b.url });
+    await query(a.url, 'iam', 'DeleteUser', { UserName: 'gone' });
+    for (const open of [atB, atA])
+      await expect(open.call('ListKeys')).rejects.toThrow(/lost its owner/);
   });
 
   await step('a machine without an ENI answers 503, and clients try again', async () => {

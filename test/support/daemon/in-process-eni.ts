@@ -74,6 +74,7 @@ export class InProcessEni {
           () =>
             this.revocations.has(serial),
       },
+      owners: { findNameHolders: () => ({}) },
       installation: { auth: 'verify', account: '123456789012' },
       events: { arrivalEvent: () => undefined, refusalEvent: () => undefined },
       broadcast: this.broadcast,
