@@ -31,6 +31,7 @@ export function define(program: Command): void {
       'allow only KMS requests; the client cannot log in as an HSM user, ' +
         'use PKCS #11 or get events',
     )
+    .option('--no-kms-only', 'lift that limit from a folder, which otherwise keeps it')
     .option('--days <n>', 'days of validity; 365 by default', integer(1, 3650))
     .handleLazily(async () => (await import('./issue-certificate.js')).issueCertificate);
   cert

@@ -19,9 +19,10 @@ import { writeOutputFile } from '../../terminal/file-target.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { note, printResult } from '../../terminal/output.js';
 import {
+  isLimitedToKms,
   preserveCertificate,
-  readEndpoint,
   requireReplaceable,
+  requireSameEndpoint,
   warnOfReplaced,
 } from './replaced-folder.js';
 import { addHome } from '../../terminal/advised-home.js';
@@ -55,9 +56,11 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
     await createFolder(out);
     requireReplaceable(out);
   }
-  const earlier = readEndpoint(out) ?? endpoint;
+  if (given === undefined)
+    requireSameEndpoint(home, out, { local: status.endpoints.aws, endpoint });
+  const keepsLimit = options.kmsOnly === undefined && isLimitedToKms(out);
   const replaced = await preserveCertificate(home, out);
-  const issued = await requestCertificate(options);
+  const issued = await requestCertificate(keepsLimit ? { ...options, kmsOnly: true } : options);
   const cluster = status.cluster?.id;
   const files = await writeFolder(out, issued, {
     version: 1,
@@ -70,13 +73,11 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
   });
   if (!options.json) {
     noteExpiry(issued);
+    if (keepsLimit) note('Like the previous one, it reaches only KMS. --no-kms-only lifts that.');
     note(line`${files.installation} sends clients with KEYSPAN_CLIENT_DIR to ${endpoint}.`);
     if (tunnel === undefined) note(addHome(describeMissingTunnel(status.remote)));
   }
-  if (given === undefined && earlier !== endpoint) {
-    note(line`Warning: the folder named ${earlier} before. To keep that, give it as --endpoint.`);
-  }
-  if (replaced) warnOfReplaced(replaced, issued);
+  if (replaced) warnOfReplaced(replaced);
   const { serial, notAfter, kmsOnly } = issued;
   return printResult(
     options,

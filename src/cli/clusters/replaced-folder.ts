@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLIENT_FILES } from '../../client/remote/client-folder.js';
 import { ServiceError } from '../../client/service-error.js';
+import { KMS_ONLY_URI } from '../../core/client-certificate-format.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { Home } from '../../core/home-paths.js';
@@ -14,10 +15,7 @@ import { readCertificates } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { callOperator } from '../../installation/operator-client.js';
-import type {
-  CertificateDocument,
-  ClientCertificateStatus,
-} from '../../protocol/keyspan/credential-actions.js';
+import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
 import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import { note } from '../../terminal/output.js';
 import { addHome } from '../../terminal/advised-home.js';
@@ -49,11 +47,43 @@ function isOwnInstallationFile(bytes: Buffer): boolean {
   return !hasOthers && fields.includes('version') && fields.includes('endpoint');
 }
 
-/** The address that a folder has now, which its owner may have edited. */
-export function readEndpoint(folder: string): string | undefined {
+const readCertificate = (path: string): X509Certificate | undefined =>
+  read(path, readCertificates)?.[0];
+
+/** The limit counts even if the certificate has expired, or is another installation's. */
+export function isLimitedToKms(folder: string): boolean {
+  const names = readCertificate(join(folder, CLIENT_FILES.certificate))?.subjectAltName;
+  return names?.split(', ').includes(`URI:${KMS_ONLY_URI}`) ?? false;
+}
+
+interface Addresses {
+  /** the AWS endpoint for this machine's own clients */
+  readonly local: string;
+  /** what the folder would name from now on */
+  readonly endpoint: string;
+}
+
+/**
+ * A folder of this installation may name a load balancer or a mapped port, but the installation may
+ * also have moved. Only the user knows which.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function requireSameEndpoint(
+  home: Home,
+  folder: string,
+  { local, endpoint }: Addresses,
+): void {
   const saved = read(join(folder, CLIENT_FILES.installation), decodeJson);
-  const { endpoint } = (saved ?? {}) as { endpoint?: unknown };
-  return typeof endpoint === 'string' ? endpoint : undefined;
+  const { endpoint: earlier } = (saved ?? {}) as { endpoint?: unknown };
+  if (typeof earlier !== 'string' || earlier === endpoint) return;
+  // a folder that was issued for this machine alone follows the installation
+  if (earlier === local || (endpoint === local && earlier.startsWith('http://127.0.0.1:'))) return;
+  const authority = readCertificate(join(folder, CLIENT_FILES.serverCa));
+  if (authority?.fingerprint256 !== readCertificate(home.customerCa)?.fingerprint256) return;
+  const message =
+    line`The folder sends its clients to ${earlier}, but the installation listens at ${endpoint}. ` +
+    'Give the right address as --endpoint.';
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /** Makes sure that the folder's certificate can still be revoked after it has been overwritten. */
@@ -61,10 +91,10 @@ export async function preserveCertificate(
   home: Home,
   folder: string,
 ): Promise<Replaced | undefined> {
-  const [certificate] = read(join(folder, CLIENT_FILES.certificate), readCertificates) ?? [];
+  const certificate = readCertificate(join(folder, CLIENT_FILES.certificate));
   if (!certificate || Date.parse(certificate.validTo) < Date.now()) return undefined;
   const listed = await addToList(home, certificate);
-  if (listed) return listed.state === 'revoked' ? undefined : { listed };
+  if (listed) return listed.state === 'valid' ? { listed } : undefined;
   const copy = join(folder, `replaced-${certificate.serialNumber}.crt`);
   writeOutputFile(copy, certificate.toString(), { mode: 0o644 });
   return { copy };
@@ -83,7 +113,7 @@ async function addToList(
   }
 }
 
-export function warnOfReplaced(replaced: Replaced, issued: CertificateDocument): void {
+export function warnOfReplaced(replaced: Replaced): void {
   note("Warning: the folder's previous certificate was overwritten, but its copies stay valid.");
   if ('copy' in replaced) {
     note(addHome('To revoke it, give a copy to `keyspan cert revoke` where it was issued.'));
@@ -92,7 +122,4 @@ export function warnOfReplaced(replaced: Replaced, issued: CertificateDocument):
   }
   const revoke = addHome(inlineSh`keyspan cert revoke ${replaced.listed.serial}`);
   note(`To revoke it, run ${revoke}.`);
-  if (replaced.listed.kmsOnly && !issued.kmsOnly) {
-    note('Warning: it reached only KMS, but the new one has no such limit. See --kms-only.');
-  }
 }

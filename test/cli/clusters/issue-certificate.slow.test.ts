@@ -6,7 +6,7 @@ import { describeMissingTunnel } from '../../../src/cli/clusters/issue-certifica
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
-import { certify } from '../../support/daemon/in-process-eni.js';
+import { AUTHORITY, certify } from '../../support/daemon/in-process-eni.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 let daemon: DaemonFixture;
@@ -60,11 +60,44 @@ test.each([
   expect(await listValid()).toEqual(before);
 });
 
-test("a renewal warns if it changes the folder's address", async () => {
+test("a renewal does not guess whether the folder's address still holds", async () => {
   const folder = temporaryDirectory();
+  const path = join(folder, 'installation.json');
   await issue(folder, '--endpoint', 'http://keys.internal:8000');
-  expect((await issue(folder)).stderr).toContain('named http://keys.internal:8000 before');
-  expect((await issue(folder)).stderr).not.toContain('--endpoint');
+  const before = await listValid();
+  expect(await issue(folder)).toMatchObject({
+    code: 252,
+    stderr: expect.stringMatching(/keys.internal:8000.*--endpoint/),
+  });
+  expect(await listValid()).toEqual(before);
+  expect((await issue(folder, '--endpoint', 'http://keys.internal:8000')).code).toBe(0);
+
+  // a folder of another installation is replaced as a whole
+  writeFileSync(join(folder, 'customerCA.crt'), AUTHORITY.certificate);
+  expect((await issue(folder)).code).toBe(0);
+  expect(readFileSync(path, 'utf8')).not.toContain('keys.internal');
+});
+
+test.each([
+  ['valid', () => undefined],
+  ['revoked', (folder: string) => cert('revoke', folder)],
+  [
+    "expired, and another installation's",
+    (folder: string) =>
+      writeFileSync(join(folder, 'client.crt'), certify({ kmsOnly: true, issuedAtMs: 1e12 }).cert),
+  ],
+])('a folder keeps --kms-only if its certificate is %s', async (_, change) => {
+  const folder = temporaryDirectory();
+  const isLimited = async (...options: string[]) => {
+    expect((await issue(folder, ...options)).code).toBe(0);
+    const { subjectAltName } = new X509Certificate(readFileSync(join(folder, 'client.crt')));
+    return subjectAltName?.includes('kms-only');
+  };
+  expect(await isLimited('--kms-only')).toBe(true);
+  await change(folder);
+  expect(await isLimited()).toBe(true);
+  expect(await isLimited('--no-kms-only')).toBe(false);
+  expect(await isLimited()).toBe(false);
 });
 
 test("another installation's certificate is kept in the folder", async () => {
