@@ -167,6 +167,8 @@ const WITH_SESSION: { readonly [Op in SessionOperation]: SessionHandler<Op> } = 
   'record-prepare': records.prepareRecord,
   'record-apply': records.applyRecord,
   'record-extract': records.extractRecord,
+  'shares-find': records.findShares,
+  'record-unshare': records.dropShare,
   'key-renew': records.renewKey,
   'object-classes': objects.listClasses,
   'cluster-key': keys.clusterKey,

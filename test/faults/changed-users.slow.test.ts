@@ -150,6 +150,26 @@ test('an HSM that the operator stopped is reported, and does not let the user in
   expect(await listed('stopped')).toBeUndefined();
 });
 
+test("a daemon that dies before it has dropped a user's shares leaves them to nobody", async () => {
+  const logIn = async (username: string) =>
+    (await operate(scene, 'UserLogin', { ...cryptoUser(username), password: OLD })).session;
+  const countKeys = async (username: string) =>
+    (await operate(scene, 'KeyFind', { session: await logIn(username) })).total;
+  for (const name of ['lender', 'borrower']) await admin.create(name);
+  const key = {
+    key: { label: 'lent', attributes: {} },
+    spec: { type: 'aes', length: 32 },
+    share: ['borrower'],
+  };
+  await operate(scene, 'KeyGenerate', { ...key, session: await logIn('lender') });
+  expect(await countKeys('borrower')).toBe(1);
+  await killDaemonAt(scene, 'users.spread', () => admin.delete('borrower'));
+  await scene.daemon.allActive();
+  await admin.logIn();
+  await admin.create('borrower');
+  expect([await countKeys('lender'), await countKeys('borrower')]).toEqual([1, 0]);
+});
+
 test.each(['users.changed', 'users.kept', 'users.spread'] as const)(
   'repeating the command completes a deletion after the daemon was killed at %s',
   async (step) => {

@@ -67,6 +67,8 @@ const ROWS: readonly Row[] = [
       'users-restore',
       'token-check',
       'record-extract',
+      'shares-find',
+      'record-unshare',
       'key-renew',
       'object-classes',
       'record-apply',

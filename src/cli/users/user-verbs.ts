@@ -90,12 +90,6 @@ export async function deleteUser(
   using passwords = new Passwords();
   await using admin = await logInAdmin({ ...options, ...cluster }, passwords);
   const user = await admin.act('UserDelete', { username, role, ...approval });
-  if (role === 'crypto-user' && !options.json) {
-    const heir = line`a later user named ${user.username}`;
-    note(
-      `Warning: ${heir} will inherit this user's key shares and quorum votes, if there are any.`,
-    );
-  }
   return report({ ...options, ...cluster }, 'Deleted', user);
 }
 

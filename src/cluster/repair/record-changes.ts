@@ -1,4 +1,4 @@
-import type { Call } from '../../core/call.js';
+import { newCall, type Call } from '../../core/call.js';
 import { completionPart } from '../../core/completion.js';
 import { hasPassed, within } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
@@ -10,6 +10,7 @@ import type { AuthenticatedRecord } from '../../protocol/hsm/replication-frames.
 import type { RecordChange } from '../../protocol/hsm/key-frames.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { ClusterState } from '../keys/cluster-state.js';
+import type { LiveEntry } from '../keys/key-ledger.js';
 import { requestFromAnyHsm, countCopies, type Member } from '../records/member.js';
 import { sendRecord } from './record-repair.js';
 import type { Replicator } from '../keys/replicator.js';
@@ -42,6 +43,8 @@ export class RecordChanges {
     waiting: LIMITS.create_concurrent_max,
     refusal: 'VaultBusy',
   });
+  /** the keys whose new records are being committed or sent to the HSMs */
+  readonly #spreading = new Set<HsmKeyId>();
 
   constructor(options: RecordChangesOptions) {
     this.#options = options;
@@ -50,6 +53,11 @@ export class RecordChanges {
   /** Whether this daemon is changing the key, and so will update the HSMs itself. */
   isChanging(id: HsmKeyId): boolean {
     return this.#turns.has(id);
+  }
+
+  /** The keys whose newest record may be in the ledger, but on no HSM yet. */
+  listSpreading(): HsmKeyId[] {
+    return [...this.#spreading];
   }
 
   /**
@@ -68,7 +76,8 @@ export class RecordChanges {
     call: Call,
     approval?: Approval,
   ): Promise<void> {
-    await this.inTurn(id, () => this.#decide(session, id, { change, approval }, call));
+    const decide = (): Promise<void> => this.#decide(session, id, { change, approval }, call);
+    await this.inTurn(id, () => decide().finally(() => this.#spreading.delete(id)));
   }
 
   /**
@@ -84,14 +93,42 @@ export class RecordChanges {
       revision = from.entry.revision + 1;
       const fields = { masked, revision, stamp: age.watermarkAt(ledger.revision + 1) };
       const { record } = await requestFromAnyHsm(this.#options.members(), 'key-renew', fields);
-      if (!(await ledger.updateRecord(from, record))) throw new KeyspanError('StoreConflict');
-      await this.#distribute(id, record, call).catch((error: unknown) => {
-        // offline HSMs get the record when they come back
-        if (!isKeyspanError(error, 'VaultNotDurable')) throw error;
-      });
+      await this.#impose(from, record, call);
     };
     await this.inTurn(id, () => retryOnConflict(revert));
     return revision;
+  }
+
+  /**
+   * Drops a key's share for a user who does not exist. A key that is not live is left alone.
+   * @param judges HSMs that lack the user, and have missed no change to it
+   * @throws the same errors as `change`
+   */
+  async dropShare(id: HsmKeyId, username: string, judges: readonly Member[]): Promise<void> {
+    const { ledger, members, age } = this.#options;
+    const extract = () => requestFromAnyHsm(members(), 'record-extract', { keyId: id });
+    const drop = async (): Promise<void> => {
+      if (!(await ledger.areLive([id]))) return;
+      const from = await ledger.liveEntry(id);
+      const { masked } = from.entry.record ?? (await extract());
+      const revision = from.entry.revision + 1;
+      await age.settled();
+      age.requireCurrent();
+      const fields = { masked, username, revision, stamp: age.watermarkAt(ledger.revision + 1) };
+      const { record } = await requestFromAnyHsm(judges, 'record-unshare', fields);
+      if (record) await this.#impose(from, record, newCall());
+    };
+    await this.inTurn(id, () => retryOnConflict(drop));
+  }
+
+  /** Commits a record that no user has asked for, however few HSMs are in service. */
+  async #impose(from: LiveEntry, record: AuthenticatedRecord, call: Call): Promise<void> {
+    const isCommitted = await this.#options.ledger.updateRecord(from, record);
+    if (!isCommitted) throw new KeyspanError('StoreConflict');
+    await this.#distribute(from.id, record, call).catch((error: unknown) => {
+      // offline HSMs get the record when they come back
+      if (!isKeyspanError(error, 'VaultNotDurable')) throw error;
+    });
   }
 
   /** Runs other work on a key, such as its deletion, between the changes of its record. */
@@ -127,8 +164,10 @@ export class RecordChanges {
       using claim = keyUsers.claim(call.deadline);
       await claim.declare({ sharedWith });
       const prepared = await session.run('record-prepare', fields, call, id);
-      const commit = (): Promise<boolean> =>
-        ledger.updateRecord(from, prepared, completionPart(call));
+      const commit = (): Promise<boolean> => {
+        this.#spreading.add(id);
+        return ledger.updateRecord(from, prepared, completionPart(call));
+      };
       await step?.('change.prepared');
       if (prepared.revision !== from.entry.revision + 1) {
         await this.#reconcile(call.servedBy);

@@ -16,7 +16,7 @@ import { Member } from '../records/member.js';
 import { MemberLogin } from './member-login.js';
 import { usesLeastBusyHsm, selectFreeHsm, selectHsm, union } from './hsm-selection.js';
 import type { AffectedUser } from './stored-users.js';
-import type { ChangeOutcome, UserTable } from './user-table.js';
+import type { ChangeOutcome, NameChange, UserTable } from './user-table.js';
 import { ignoreLogout, isAlreadyDone, isRefusal, isUnanswered } from './failures.js';
 import { Approvals, listApprovals } from './approvals.js';
 import { findNewSessionKeys, findPinnedHsm } from './session-keys.js';
@@ -313,10 +313,12 @@ export class ClusterSession extends SessionLogins {
    * Runs an operation on every active HSM where the user is logged in. This is for users and quorum
    * tokens, which each HSM keeps separately. `users` distributes user changes to offline HSMs.
    * @param fieldsOrFactory the same fields for all HSMs, or a function that returns them for each
+   * @param creates the user whom the operation creates, in lower case
    */
   async runOnEach<Op extends HsmOperation>(
     operation: Op,
     fieldsOrFactory: FieldsOrFactory<Op>,
+    { creates }: Pick<NameChange, 'creates'> = {},
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const users = USER_CHANGES.has(operation) ? this.#options.users : undefined;
     if (this.isLoggedOut) throw new KeyspanError('HsmNotLoggedIn');
@@ -339,7 +341,7 @@ export class ClusterSession extends SessionLogins {
     const table = users && 'change' in users ? users : undefined;
     const push = (): Promise<ChangeOutcome<Op>[]> =>
       this.#runOnActive(operation, fieldsOrFactory, affected, table);
-    if (table) return await table.change(push, affected, deletes);
+    if (table) return await table.change(push, affected, { creates, deletes });
     return (await push()).map(({ outcome }) => outcome);
   }
 

@@ -40,6 +40,14 @@ export interface UserTableOptions extends UserExporterOptions {
   readonly mtls: Pick<Mtls, 'isOutdatedOn' | 'refresh'>;
   /** throws in limited-write mode */
   readonly requireWritable: () => void;
+  /** see src/cluster/users/stale-shares.ts */
+  readonly dropStaleShares: (username: string, outdated: readonly HsmId[]) => Promise<void>;
+}
+
+/** The user whom a change tries to create or delete, in lower case. */
+export interface NameChange {
+  readonly creates?: string | undefined;
+  readonly deletes?: string | undefined;
 }
 
 type Commit = (part: CommitPart) => Promise<void>;
@@ -72,7 +80,6 @@ export class UserTable extends UserExporter<UserTableOptions> {
   /**
    * @param run makes the change on each active HSM
    * @param affected filled in by `run`
-   * @param deletes the user whom `run` tries to delete
    * @returns the results, omitting hung HSMs if another HSM made the change
    * @throws KeyspanError KeyspanRefused if an HSM may come back without the change, or if all
    * active HSMs have outdated policies, which might let them accept it without approvals
@@ -80,12 +87,13 @@ export class UserTable extends UserExporter<UserTableOptions> {
   change<Op extends HsmOperation>(
     run: () => Promise<readonly ChangeOutcome<Op>[]>,
     affected: AffectedUser,
-    deletes?: string,
+    { creates, deletes }: NameChange = {},
   ): Promise<readonly PromiseSettledResult<HsmResults[Op]>[]> {
     const { gate, requireWritable } = this.options;
     const change = async (): Promise<PromiseSettledResult<HsmResults[Op]>[]> => {
       requireWritable();
       this.#requireCurrentPolicies();
+      if (creates !== undefined) await this.#dropStaleShares(creates);
       const outcomes = await this.#runChange(run, affected, deletes);
       await this.options.step?.('users.changed');
       const isDone = outcomes.some(({ outcome }) => outcome.status === 'fulfilled');
@@ -106,9 +114,21 @@ export class UserTable extends UserExporter<UserTableOptions> {
       const isMade = isDone || (having.length > 0 && failed.length === 0);
       if (isMade) this.locks.noteChange(affected);
       if (isMade) await this.#storeAndDistribute({ ...affected, having, failed });
+      if (isMade && deletes !== undefined) await this.#tidyAfterDeletion(deletes);
       return answered.map(({ outcome }) => outcome);
     };
     return this.#turns.run(() => gate.pass(change));
+  }
+
+  #dropStaleShares(username: string): Promise<void> {
+    return this.options.dropStaleShares(username, this.missedBy(username));
+  }
+
+  /** A failure does no harm: nobody can use such shares, and creating the user drops them. */
+  async #tidyAfterDeletion(username: string): Promise<void> {
+    await this.#dropStaleShares(username).catch((err: unknown) => {
+      this.options.log.warn({ err, username }, "a deleted user's shares could not be dropped yet");
+    });
   }
 
   #runChange<T>(run: () => Promise<T>, affected: AffectedUser, deletes?: string): Promise<T> {

@@ -18,7 +18,9 @@ export async function createUser(
   session: UserSession,
   user: HsmFields<'user-create'>,
 ): Promise<void> {
-  const outcomes = await session.runOnEach('user-create', { ...user, passwordId: randomUUID() });
+  const fields = { ...user, passwordId: randomUUID() };
+  const creates = user.username.toLowerCase();
+  const outcomes = await session.runOnEach('user-create', fields, { creates });
   checkOutcomes('User create', outcomes, 'HsmAlreadyExists');
   await deleteUnusedTokens(session, user.approval, outcomes);
 }

@@ -48,12 +48,16 @@ export async function replicateUser(
   const [first] = given;
   if (first?.status !== 'fulfilled') throw new KeyspanError('VaultUnavailable');
   const { sealed } = first.value;
-  const inserted = await destination.session.runOnEach('user-insert', { sealed });
+  const name = user.username.toLowerCase();
+  const inserted = await destination.session.runOnEach(
+    'user-insert',
+    { sealed },
+    { creates: name },
+  );
   if (inserted.length > 0 && inserted.every(lacksApproval)) {
     throw new KeyspanError('HsmQuorumRequired', NEEDS_APPROVAL);
   }
   checkOutcomes('User replicate', inserted);
-  const name = user.username.toLowerCase();
   const listed = (await new ClusterUsers(users).userList()).find(
     ({ username }) => username === name,
   );

@@ -133,14 +133,6 @@ export function checkUserCreation(
   return undefined;
 }
 
-/** As in CloudHSM. Otherwise, a later user of the same name would own the keys. */
-export function checkOwnsNoKeys({ username }: UserRecord, keys: number): Refusal | undefined {
-  if (keys === 0) return undefined;
-  const owned = keys === 1 ? '1 key' : `${keys} keys`;
-  const message = `${username} owns ${owned}, and cannot be deleted until it owns none`;
-  return { refuse: 'HsmRoleRefused', message };
-}
-
 export function checkUserDeletion(
   session: Session,
   user: UserRecord | undefined,

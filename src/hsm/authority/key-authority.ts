@@ -43,7 +43,7 @@ export function getKeyObject(record: KeyRecord): KeyObject | undefined {
   return record.kind === 'aes-256' ? kmsObject(record) : undefined;
 }
 
-const isPrivate = ({ object }: KeyRecord): boolean =>
+export const isPrivate = ({ object }: KeyRecord): boolean =>
   object === undefined || hasFlag(object.flags, 'private');
 
 /**

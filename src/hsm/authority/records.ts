@@ -5,6 +5,7 @@ import { isClusterId, type ClusterId, type HsmKeyId, type MaskingKeyId } from '.
 import { LIMITS } from '../../core/limits.js';
 import { PASSWORD_COST } from '../../core/cryptography/password-cost.js';
 import { decodeCbor, encodeCbor } from '../../protocol/hsm/frame-codec.js';
+import { isKeyClass } from '../../protocol/hsm/objects.js';
 import {
   SchemaError,
   accept,
@@ -257,3 +258,6 @@ export function decodeMaskedRecordBody(body: Uint8Array): MaskedRecord {
   const [, , maskingKeyId, cluster, record] = decode(maskedRecordBody, body, 'masked record');
   return { maskingKeyId, cluster, record };
 }
+
+export const isKey = ({ kind, object }: KeyRecord): boolean =>
+  object ? isKeyClass(object.class) : kind !== 'partition-file';

@@ -21,7 +21,7 @@ import type { Session } from '../authority/authority.js';
 import { DataObjectStore } from './data-object-store.js';
 import { DirectUses, type HostedPartitions } from './direct-uses.js';
 import { HotSecrets } from './hot-secrets.js';
-import { isKey, SealedKeys } from './sealed-keys.js';
+import { SealedKeys } from './sealed-keys.js';
 import { ReferenceIndex } from './reference-index.js';
 import { Keyring } from './keyring.js';
 import type { Manifest } from './manifest.js';
@@ -426,15 +426,15 @@ export class Hsm {
     return this.member.keyring.get(id) !== undefined || this.member.secrets.get(id) !== undefined;
   }
 
-  /** Counts a user's token keys. Reads every record. */
-  countKeysOf(username: string): number {
-    let count = 0;
+  /** The token's records that a user owns, or that are shared with it. Reads every record. */
+  listRecordsOf(username: string): KeyRecord[] {
+    const found: KeyRecord[] = [];
     const visit = (record: KeyRecord): void => {
-      if (record.owner === username && isKey(record)) count += 1;
+      if (record.owner === username || record.sharedWith.includes(username)) found.push(record);
     };
     this.member.keyring.records(visit);
     for (const { record } of this.member.secrets.keys()) visit(record);
-    return count;
+    return found;
   }
 
   get keyCount(): number {

@@ -5,6 +5,7 @@ import type { DataObjectStore } from './data-object-store.js';
 import {
   decodeKeyRecord,
   encodeKeyRecord,
+  isKey,
   type DataObject,
   type KeyRecord,
 } from '../authority/records.js';
@@ -31,9 +32,6 @@ export function isSealed({ kind, object }: Pick<KeyRecord, 'kind' | 'object'>): 
   const isSeed = curve === 'ed25519' || parameterSet !== undefined;
   return isOpen || isSeed || type === 'generic-secret' || type === 'des3';
 }
-
-export const isKey = ({ kind, object }: KeyRecord): boolean =>
-  object ? isKeyClass(object.class) : kind !== 'partition-file';
 
 /** An HSM's keys, certificates and data that are stored as data objects on its token. */
 export class SealedKeys {

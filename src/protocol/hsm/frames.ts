@@ -266,6 +266,10 @@ export const HSM_OPERATIONS = {
   /** applies a committed record */
   'record-apply': operation(object({ masked }), AU, mutating),
   'record-extract': operation(object({ keyId }), AU),
+  /** the keys that are shared with a name */
+  'shares-find': operation(object({ username, ...page }), AU),
+  /** like `record-prepare`, to drop the share of a user who does not exist */
+  'record-unshare': operation(object({ masked, username, revision: int({ min: 1 }), stamp }), AU),
   /** reissues an earlier masked key with a newer revision, to restore a snapshot */
   'key-renew': operation(object({ masked, revision: int({ min: 1 }), stamp }), AU),
   /** lets the daemon count the objects of all users */

@@ -42,6 +42,13 @@ export interface ReplicationResults {
   'record-prepare': AuthenticatedRecord;
   'record-apply': { readonly revision: number; readonly digest: Uint8Array };
   'record-extract': AuthenticatedRecord & { readonly owner: string; readonly label: string };
+  'shares-find': {
+    readonly items: readonly HsmKeyId[];
+    readonly more: boolean;
+    readonly hasUser: boolean;
+  };
+  /** without a record if the key is not shared with that name */
+  'record-unshare': { readonly record?: AuthenticatedRecord };
   'key-renew': { readonly masked: Uint8Array; readonly record: AuthenticatedRecord };
   'store-seen': {
     /** the last `note`; null and 0 if there was none */

@@ -13,7 +13,9 @@ import type {
   SignedToken,
 } from '../../../src/protocol/hsm/session.js';
 import type { UnsignedToken } from '../../../src/protocol/hsm/session-results.js';
-import { PartsFixture } from '../../support/cluster/parts-fixture.js';
+import { interceptNext } from '../../support/cluster/held-requests.js';
+import { newCall, PartsFixture } from '../../support/cluster/parts-fixture.js';
+import { AES, EVERY_KEY } from '../../support/cluster/users-scene.js';
 import { TokenSigner } from '../../support/hsm/token-signer.js';
 import { refused } from '../../support/refusal.js';
 
@@ -118,6 +120,22 @@ test('a different user with the same name is not replaced', async () => {
     target: route,
     code: 'HsmAlreadyExists',
   });
+});
+
+test('a copied user gets none of the shares that a deleted namesake has left', async () => {
+  const [owner, heir] = [await createInBoth('owner'), await createInBoth('heir')];
+  const countKeys = async ({ username }: typeof heir) =>
+    (await relative.keys.find(await relative.login(username, PASSWORD), EVERY_KEY, newCall()))
+      .total;
+  const what = { key: { label: 'key', given: {} }, fields: { ...AES, share: [heir.username] } };
+  const session = await relative.login(owner.username, PASSWORD);
+  await relative.keys.create(session, 'key-generate', what, newCall());
+  expect(await countKeys(heir)).toBe(1);
+  for (const member of relative.members)
+    interceptNext([member], 'shares-find', () => Promise.reject(new Error('a lost request')));
+  await handlers.UserDelete({ session: target, ...heir }, { requestId: 'deletion' });
+  await replicate(heir);
+  expect([await countKeys(owner), await countKeys(heir)]).toEqual([1, 0]);
 });
 
 test('a partial copy is completed by the next attempt', async () => {

@@ -87,6 +87,8 @@ const TABLE: Record<HsmOperation, [HsmPhase | 'any', readonly HsmRole[] | 'anyon
   'record-prepare': ['member', ['crypto-user', 'admin'], false],
   'record-apply': ['member', ['appliance-user'], true],
   'record-extract': ['member', ['appliance-user'], false],
+  'shares-find': ['member', ['appliance-user'], false],
+  'record-unshare': ['member', ['appliance-user'], false],
   'key-renew': ['member', ['appliance-user'], false],
   'object-classes': ['member', ['appliance-user'], false],
   'cluster-key': ['member', ['appliance-user'], false],

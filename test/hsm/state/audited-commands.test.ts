@@ -13,7 +13,7 @@ const SILENT = `
   partition-attach partition-call partition-close partition-detach
   partition-direct partition-download partition-init partition-mechanisms partition-objects
   partition-open partition-seal partition-update partition-upload
-  quorum-values random record-extract reencrypt
+  quorum-values random record-extract record-unshare reencrypt shares-find
   sign store-seen stream-close stream-final stream-open stream-update token-check
   token-list user-list user-reset-failures users-compare users-extract verify
 `;

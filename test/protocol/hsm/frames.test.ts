@@ -83,6 +83,8 @@ const VALID_FIELDS: Partial<Record<HsmOperation, Record<string, unknown>>> = {
   'record-apply': { masked: bytes(200) },
   'record-extract': { keyId },
   'object-classes': { ids: [keyId] },
+  'shares-find': { username: 'alice', after: '', limit: 10 },
+  'record-unshare': { masked: bytes(200), username: 'alice', revision: 3, stamp: 7 },
   'key-renew': { masked: bytes(200), revision: 3, stamp: 7 },
   'cluster-key': { keyId },
   'key-generate': { key, spec: { type: 'aes', length: 32 } },
@@ -132,6 +134,7 @@ const parseFields = (operation: HsmOperation, fields: unknown): unknown =>
 
 /** the fields of VALID_FIELDS that are optional */
 const OPTIONAL: ReadonlySet<string> = new Set([
+  'record-unshare stamp',
   'key-renew stamp',
   'key-pair-generate publicKey',
   'p11-derive kdf',

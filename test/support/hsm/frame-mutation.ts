@@ -117,6 +117,12 @@ function validFields(dice: Dice, operation: HsmOperation, corpus: Corpus): Membe
     'record-apply': () => ({ masked: mostlyFlipped(dice, corpus.record) }),
     'record-extract': () => ({ keyId }),
     'object-classes': () => ({ ids: [keyId] }),
+    'shares-find': () => ({ username: user.username, after: '', limit: 10 }),
+    'record-unshare': () => ({
+      masked: mostlyFlipped(dice, corpus.record),
+      username: 'gone',
+      revision: 3,
+    }),
     'key-renew': () => ({ masked: flippedBytes(dice, corpus.record), revision: 1 + dice.below(4) }),
     discard: () => ({ keyId: other }),
     hide: () => ({ keyIds: [other] }),

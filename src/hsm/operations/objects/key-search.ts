@@ -11,8 +11,7 @@ import { maySee, getKeyObject } from '../../authority/key-authority.js';
 import { findHeld } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import type { RecordTest } from '../../state/reference-index.js';
-import { isKey } from '../../state/sealed-keys.js';
-import type { KeyObject, KeyRecord } from '../../authority/records.js';
+import { isKey, type KeyObject, type KeyRecord } from '../../authority/records.js';
 
 /** A matching key. */
 export interface FoundKey {

@@ -1,6 +1,7 @@
 import { deadlineIn } from '../../../core/deadline.js';
 import { KeyspanError } from '../../../core/errors.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
+import { takePage } from '../../../protocol/hsm/paging.js';
 import type { AuthenticatedRecord } from '../../../protocol/hsm/replication-frames.js';
 import { changedRecord, checkReplacement } from '../../authority/key-attributes.js';
 import { checkTransfer, checkChange } from '../../authority/key-authority.js';
@@ -79,6 +80,38 @@ export function renewKey(
   const record = { ...earlier, revision, ...(stamp !== undefined && { stamp }) };
   const renewed = mask(hsm.masking, record, object.blob);
   return { masked: renewed, record: authenticated(hsm, record) };
+}
+
+/** Lists the keys that are shared with a name, sorted by id. */
+export function findShares(
+  hsm: Hsm,
+  _session: Session,
+  { username, after, limit }: HsmFields<'shares-find'>,
+): HsmResults['shares-find'] {
+  const name = username.toLowerCase();
+  const shared = hsm.listRecordsOf(name).filter(({ sharedWith }) => sharedWith.includes(name));
+  const ids = shared.map(({ id }) => id).filter((id) => id > after);
+  return { ...takePage(ids.sort(), limit), hasUser: hsm.user(name) !== undefined };
+}
+
+/**
+ * Takes the name of a user who does not exist out of an authenticated record. It takes nothing from
+ * anybody, and so needs neither the owner nor a quorum. This HSM need not hold the key.
+ */
+export function dropShare(
+  hsm: Hsm,
+  _session: Session,
+  { masked, username, revision, stamp = 0 }: HsmFields<'record-unshare'>,
+): HsmResults['record-unshare'] {
+  const name = username.toLowerCase();
+  if (hsm.user(name)) throw new KeyspanError('HsmAlreadyExists');
+  const record = unmaskRecord(hsm.masking, masked);
+  if (!record.sharedWith.includes(name)) return {};
+  if (revision <= record.revision) throw new KeyspanError('HsmRecordStale');
+  const sharedWith = record.sharedWith.filter((other) => other !== name);
+  const newest = Math.max(record.stamp ?? 0, stamp);
+  const changed = { ...record, revision, sharedWith, ...(newest > 0 && { stamp: newest }) };
+  return { record: authenticated(hsm, changed) };
 }
 
 const authenticated = (hsm: Hsm, record: KeyRecord): AuthenticatedRecord => ({

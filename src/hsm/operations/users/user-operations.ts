@@ -6,7 +6,6 @@ import {
   beginLogin,
   endLogin,
   forgetFailures,
-  checkOwnsNoKeys,
   checkPasswordChange,
   checkUserCreation,
   checkUserDeletion,
@@ -17,6 +16,7 @@ import { requireApproval } from '../quorum/key-approval.js';
 import { noteDeletion } from './user-table.js';
 import { USER_RECORD_VERSION, withKey, type UserRecord } from '../../authority/records.js';
 import { isFactorValid, hashPublicKey } from '../../authority/user-factors.js';
+import { checkHoldings } from '../../authority/user-holdings.js';
 import { granted, enforce } from '../../authority/refusal.js';
 
 /**
@@ -220,7 +220,7 @@ export function deleteUser(
   if (!user) return {};
   // if the HSMs disagree about a user's role, the keys belong to the crypto-user
   if (user.role === 'crypto-user') {
-    enforce(checkOwnsNoKeys(user, hsm.countKeysOf(user.username)));
+    enforce(checkHoldings(user.username, hsm.listRecordsOf(user.username), hsm.users));
   }
   requireApproval(hsm, session, { service: 'user' }, fields.approval);
   noteDeletion(hsm, user.username);
