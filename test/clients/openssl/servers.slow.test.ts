@@ -139,6 +139,7 @@ test("each refuses what AWS's lacks", () => {
   scene.write('public.pem', scene.publicPem('ec.key'));
   const derive = `openssl pkeyutl ${PROVIDER} -derive -inkey ec.key -peerkey public.pem`;
   scene.expectFailure(derive, 'ECDH');
+  scene.expectFailure(derive.replace(ENGINE, PROVIDER), 'ECDH');
   scene.expectFailure(`openssl genrsa ${ENGINE} 1024`, '2048, 3072 or 4096 bits');
   scene.expectFailure(`openssl genrsa ${ENGINE} -primes 3 2048`, 'two primes');
 });

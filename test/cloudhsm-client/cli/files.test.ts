@@ -253,6 +253,9 @@ describe('a reference file for a private key', () => {
       expect(openssl('pkey', '-in', path, '-pubout')).toBe(publicPem);
       expect(() => openssl('pkey', '-in', path, '-check', '-noout')).toThrow('Key is invalid');
       expect(createPublicKey(createPrivateKey(pem)).export(spki)).toBe(publicPem);
+      const peer = file('peer.pem', generatePublicPem(name));
+      const derive = () => openssl('pkeyutl', '-derive', '-inkey', path, '-peerkey', peer);
+      expect(derive).toThrow(name === 'rsa' ? 'not supported' : 'Key derivation failed');
       const forge = (): boolean =>
         verify('sha256', long, publicPem, sign('sha256', long, createPrivateKey(pem)));
       expect(forge).toThrow(expect.objectContaining({ code: expect.stringMatching(/^ERR_OSSL_/) }));

@@ -1,3 +1,4 @@
+import { generateKeyPairSync } from 'node:crypto';
 import { parseHex } from '../../../core/bytes.js';
 import {
   bitString,
@@ -6,9 +7,11 @@ import {
   octetString,
   encodePem,
   sequence,
+  splitElements,
+  valueStart,
 } from '../../../core/cryptography/der.js';
 import { extractPublicKeyBits, extractRsaParts } from '../../../core/cryptography/spki.js';
-import { isCurve } from '../../../core/cryptography/curves.js';
+import { CURVES, isCurve, type EcCurve } from '../../../core/cryptography/curves.js';
 
 /**
  * A private key never leaves its HSM, but some programs need a key file. CloudHSM gives them one
@@ -22,7 +25,8 @@ import { isCurve } from '../../../core/cryptography/curves.js';
  * - RSA (PKCS #1, RFC 8017): this number is the private exponent. The primes and the values derived
  *   from them are 0, so OpenSSL loads the file but cannot sign with it.
  * - EC (SEC 1, RFC 5915): OpenSSL would sign with any number that fits the curve. So the marker is
- *   `KSREF2`, and zeros extend the number to 100 bytes, which OpenSSL loads but refuses to use.
+ *   `KSREF2`, and the number is extended to 100 bytes, with which OpenSSL refuses to sign. It would
+ *   still derive a secret, so the number is a multiple of the curve's order, for which ECDH fails.
  *   `native-config/openssl/references.c` reads both forms.
  * - Ed25519 and ML-DSA key files hold only a seed, so they use a separate format: `CLOUDHSM KEY
  *   REFERENCE` is a SEQUENCE of the number (an OCTET STRING) and the SubjectPublicKeyInfo. Only
@@ -57,7 +61,7 @@ export function referencePem(
   }
   if (key.kind === 'rsa') return encodePem('RSA PRIVATE KEY', rsaPrivateKey(number, spki));
   if (!isCurve(key.kind) || key.kind === 'ed25519') return undefined;
-  return encodePem('EC PRIVATE KEY', ecPrivateKey(reference, spki));
+  return encodePem('EC PRIVATE KEY', ecPrivateKey(reference, key.kind, spki));
 }
 
 function rsaPrivateKey(number: Buffer, spki: Buffer): Buffer {
@@ -69,13 +73,29 @@ function rsaPrivateKey(number: Buffer, spki: Buffer): Buffer {
   return sequence(version, integer(n), integer(e), integer(number), ...ofPrimes);
 }
 
-function ecPrivateKey(reference: Uint8Array, spki: Buffer): Buffer {
+function ecPrivateKey(reference: Uint8Array, curve: EcCurve, spki: Buffer): Buffer {
+  const marked = toBigInt(Buffer.concat([EC_MAGIC, reference], EC_NUMBER_BYTES));
+  const order = findOrder(curve);
+  const multiple = marked + order - (marked % order);
   return sequence(
     integer(Buffer.of(1)),
-    octetString(Buffer.concat([EC_MAGIC, reference], EC_NUMBER_BYTES)),
+    octetString(parseHex(multiple.toString(16))),
     der(0xa0, curveIn(spki)),
     der(0xa1, bitString(extractPublicKeyBits(spki))),
   );
+}
+
+const toBigInt = (bytes: Buffer): bigint => BigInt(`0x${bytes.toString('hex')}`);
+
+/** Reads it from the curve's explicit parameters (SEC 1, C.2). */
+function findOrder(curve: EcCurve): bigint {
+  const namedCurve = CURVES[curve].openssl;
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve, paramEncoding: 'explicit' });
+  const select = (parent: Buffer, index: number): Buffer =>
+    splitElements(parent)[index] ?? Buffer.of();
+  const algorithm = select(publicKey.export({ format: 'der', type: 'spki' }), 0);
+  const order = select(select(algorithm, 1), 4);
+  return toBigInt(order.subarray(valueStart(order, 0)));
 }
 
 /** Extracts the curve's OID, which follows the ecPublicKey OID in the AlgorithmIdentifier. */
