@@ -4,6 +4,13 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { listOwnAddresses } from '../../src/core/network/server.js';
 
+const koffi = vi.hoisted(() => ({ isInstalled: true }));
+vi.mock('../../src/core/packaging/optional-package.js', () => ({
+  loadKoffiBinary: () => {
+    if (!koffi.isInstalled) throw new Error('it is not installed');
+  },
+}));
+
 const HAS_IPV6 = listOwnAddresses().includes('::1');
 
 async function listenOn(host: string, port = 0) {
@@ -27,7 +34,8 @@ describe.each(['sock_diag', '/proc'])('through %s', (way) => {
   async function load() {
     vi.resetModules();
     const lookup = await import('../../src/auth/client-end.js');
-    if (way === 'sock_diag') await lookup.openSocketLookup();
+    koffi.isInstalled = way === 'sock_diag';
+    expect(await lookup.canFindClientEnds()).toBe(true);
     return lookup.findClientEnd;
   }
   const OWN = { uid: process.getuid?.(), inode: expect.any(Number) };

@@ -95,7 +95,7 @@ export const PROCESSES: ImportRulesByProcess = {
     machines: rule('core protocol store cluster/supervision cluster'),
     'machines/forwarding': rule(
       'core protocol store audit cluster aws/endpoint aws/kms aws/logs cluster/users/actions ' +
-        'operator websocket console console/server operator/seeds machines',
+        'auth operator websocket console console/server operator/seeds machines',
     ),
     'installation/nested-runs/daemon': rule('core home store'),
     daemon: rule(

@@ -8,10 +8,17 @@
 //                is given up for the first time.
 //
 // No clock takes part, and a snapshot's restore brings an owner back with its certificates.
-import type { Directory } from '../directory/directory.js';
 import type { Principal } from '../principal.js';
 
-export type CertificateOwners = Pick<Directory, 'findNameHolders'>;
+/** The ids of the user or role that has a name, and of the last one that has given it up. */
+export interface NameHolders {
+  readonly current?: string | undefined;
+  readonly former?: string | undefined;
+}
+
+export interface CertificateOwners {
+  findNameHolders(principal: Principal): NameHolders;
+}
 
 const AFTER = 'after:';
 

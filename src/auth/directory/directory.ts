@@ -11,6 +11,7 @@ import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
 import type { EnforcementSettings } from '../rules/enforcement.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
+import type { NameHolders } from '../callers/certificate-owners.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';
 import type { Identities, IamIdentity, LinkedService } from '../policies/identities.js';
 import type { PermissionObserver } from '../policies/permission-observer.js';
@@ -47,11 +48,6 @@ interface CachedPrincipal {
 interface AddedPolicy {
   readonly arn: string;
   readonly document: PolicyDocument;
-}
-
-interface NameHolders {
-  readonly current?: string | undefined;
-  readonly former?: string | undefined;
 }
 
 type RecordOfKind<K extends DirectoryEntry['kind']> = Extract<DirectoryEntry, { readonly kind: K }>;
@@ -150,8 +146,7 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   /**
-   * The ids of the user or role that has a principal's name, whatever its path, and of the last one
-   * that has given it up.
+   * Goes by a principal's name, whatever its path.
    * @throws the same error as `of`
    */
   findNameHolders({ type, account, arn, names }: Principal): NameHolders {

@@ -81,8 +81,8 @@ export function requireSameEndpoint(
   const authority = readCertificate(join(folder, CLIENT_FILES.serverCa));
   if (authority?.fingerprint256 !== readCertificate(home.customerCa)?.fingerprint256) return;
   const message =
-    line`The folder sends its clients to ${earlier}, but the installation listens at ${endpoint}. ` +
-    'Give the right address as --endpoint.';
+    line`The folder sends its clients to ${earlier}, but the installation listens at ` +
+    line`${endpoint}. Give the right address as --endpoint.`;
   throw new KeyspanError('KeyspanUsage', message);
 }
 

@@ -20,6 +20,7 @@ async function open(
     sealer: new Sealer(new InstallationKey(randomBytes(32))),
     deriveSecret: () => randomBytes(32),
     auth: 'verify',
+    ephemeral: true,
     account: OWN,
     region: 'eu-west-1',
     real: Date.now,
