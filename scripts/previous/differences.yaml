@@ -12,7 +12,8 @@
   failure: CloudHSM check (FIPS mode)
   upgrading: judge by FIPS mode
 - file: test/kits/kits.slow.test.ts
-  test: keyspan/testing > isolates tests, undoes their disturbances, and reports the refusals of a failed one
+  test: keyspan/testing > isolates tests, undoes their disturbances,
+    and reports the refusals of a failed one
   failure: kms:ListKeys in obeys 1 never fired
   upgrading: fails if its fault never fired
 - file: test/kits/kits.slow.test.ts
@@ -52,7 +53,8 @@
   failure: Keyspan has no option hsm
   upgrading: refuse an unknown option
 - file: test/kits/vitest.slow.test.ts
-  test: "explains the configuration { plugins: [keyspan()], test: { projects: [{ test: { name: 'unit' } }] } }"
+  test: "explains the configuration { plugins: [keyspan()],
+    test: { projects: [{ test: { name: 'unit' } }] } }"
   failure: applies to none of the projects
   upgrading: The vitest plugin fails if it applies to none
 - file: test/manual/ci-page.slow.test.ts

@@ -1,10 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import type { Attempt, ManagementEventData, RuleBreach, UsedKeyStore } from '../core/call.js';
+import type {
+  Attempt,
+  ManagementEventData,
+  RefusedBreach,
+  RuleBreach,
+  UsedKeyStore,
+} from '../core/call.js';
 import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
-import { explainBreach } from '../protocol/rules/aws-rules.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
 
@@ -82,7 +87,7 @@ export interface ApiCallEvent {
   /** the rules of AWS that the request breaks, if Keyspan has accepted it */
   readonly breaches?: readonly RuleBreach[] | undefined;
   /** see `CallOutcome` */
-  readonly refusedBreach?: RuleBreach | undefined;
+  readonly refusedBreach?: RefusedBreach | undefined;
   /** see `CallOutcome` */
   readonly wasBlocked?: boolean | undefined;
   /** the enclave for which the response is encrypted */
@@ -267,7 +272,7 @@ function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefi
 
 function formatAdditionalData(event: ApiCallEvent): string {
   const { answer, newBackingKeyId, refusedBreach } = event;
-  const reason = event.reason ?? (refusedBreach && explainBreach(refusedBreach));
+  const reason = event.reason ?? refusedBreach?.reason;
   const from = answer?.['SourceKeyMaterialId'];
   const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({

@@ -4,7 +4,7 @@ import { Directory } from './directory/directory.js';
 import { decideLocalUsers, type LocalUsers, type LocalUserSettings } from './known-secret.js';
 import { RoleKeys } from './callers/role-keys.js';
 import { Sessions } from './callers/sessions.js';
-import { isEnforced } from './rules/enforcement.js';
+import { isEnforced } from './enforcement.js';
 import type { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
 import { readVpcEndpoint, type VpcEndpoint, type VpcSettings } from './request-origin.js';

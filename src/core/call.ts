@@ -44,6 +44,12 @@ export interface RuleBreach {
   readonly outcome?: 'different' | 'uncertain';
 }
 
+export interface RefusedBreach {
+  readonly breach: RuleBreach;
+  /** for the audit record, because AWS's message names neither the rule nor a fix */
+  readonly reason: string;
+}
+
 /** Stands for the action in a breach by a seed, whose policy stands for the caller. */
 export const SEED_ACTION = 'seed';
 
@@ -90,7 +96,7 @@ export interface CallOutcome {
   /** why AWS would refuse the request, although Keyspan does not */
   breaches?: RuleBreach[];
   /** the violation of an enforced rule for which Keyspan has refused the request */
-  refusedBreach?: RuleBreach | undefined;
+  refusedBreach?: RefusedBreach | undefined;
   /** set under `--require-waits` if a slow step may have caused the request's refusal */
   wasBlocked?: boolean;
 }

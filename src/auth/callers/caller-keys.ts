@@ -4,7 +4,7 @@ import { isRoleToken, isSessionKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
-import { isEnforced, type EnforcementSettings } from '../rules/enforcement.js';
+import { isEnforced, type EnforcementSettings } from '../enforcement.js';
 import { KNOWN_ACCESS_KEY, type StoredAccessKeys } from './access-keys.js';
 import { INVALID_TOKEN, type AccessKey, type AccessKeys, type Signer } from './credentials.js';
 import { parsePrincipal, type Principal } from '../principal.js';

@@ -9,7 +9,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Store } from '../../store/store.js';
-import type { EnforcementSettings } from '../rules/enforcement.js';
+import type { EnforcementSettings } from '../enforcement.js';
 import type { StoredAccessKeys } from '../callers/access-keys.js';
 import type { NameHolders } from '../callers/certificate-owners.js';
 import { awsManagedDocument } from '../policies/aws-managed.js';

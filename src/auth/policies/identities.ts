@@ -1,5 +1,5 @@
 import { tryOr } from '../../core/fallback.js';
-import type { Enforcer } from '../rules/enforcement.js';
+import type { Enforcer } from '../enforcement.js';
 import type { PermissionObserver } from './permission-observer.js';
 import type { PolicyDocument } from './policy-document.js';
 import type { Organization } from '../organization.js';

@@ -2,7 +2,7 @@ import { principalArn, type IamIdentity, type Identities } from './identities.js
 import type { ConditionContext } from './policy-variables.js';
 import type { Principal } from '../principal.js';
 import type { RequestOrigin } from '../request-origin.js';
-import { isEnforced } from '../rules/enforcement.js';
+import { isEnforced } from '../enforcement.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The properties of a request that are common to all services. */

@@ -17,7 +17,7 @@ import { explain } from '../policies/explain.js';
 import type { Identities, LinkedService } from '../policies/identities.js';
 import type { ObservedAuthorization } from '../policies/permission-observer.js';
 import { parsePrincipal } from '../principal.js';
-import { isEnforced, noteBreach, noteRefusal, type RuledRequest } from './enforcement.js';
+import { isEnforced, noteBreach, noteRefusal, type RuledRequest } from '../enforcement.js';
 
 interface Request extends RuledRequest {
   readonly action: string;

@@ -1,7 +1,7 @@
 // The rule about empty values in an encryption context, which KMS and S3 share.
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
-import { applyRule, noteBreach, type RuledRequest } from './enforcement.js';
+import { applyRule, noteBreach, type RuledRequest } from '../enforcement.js';
 
 type Pairs = Iterable<readonly [name: string, value: string]>;
 

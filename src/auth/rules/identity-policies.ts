@@ -1,7 +1,7 @@
 // What IAM requires of an identity-based policy before it saves it.
 import type { Identities } from '../policies/identities.js';
 import { malformed, parsePolicy, type PolicyDocument } from '../policies/policy-document.js';
-import type { RuledRequest } from './enforcement.js';
+import type { RuledRequest } from '../enforcement.js';
 import { checkConditions, checkResources } from './partitions.js';
 import { checkPlaceholders } from './placeholders.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';

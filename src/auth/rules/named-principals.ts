@@ -7,7 +7,7 @@ import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
-import { applyRule, type RuledRequest } from './enforcement.js';
+import { applyRule, type RuledRequest } from '../enforcement.js';
 import { adviseOnPartition } from './partitions.js';
 import { describeDeleted } from './recreated-principals.js';
 import { readServicePrincipal } from './service-principals.js';

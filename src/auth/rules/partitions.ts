@@ -9,7 +9,7 @@ import {
   noteBreach,
   noteRefusal,
   type RuledRequest,
-} from './enforcement.js';
+} from '../enforcement.js';
 import { noteUnknownVariables } from './placeholders.js';
 
 export const adviseOnPartition = (): string =>

@@ -3,7 +3,7 @@ import { isRegion } from '../../core/arn.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import { removeVariables } from '../policies/policy-variables.js';
-import { applyRule, noteBreach, type RuledRequest } from './enforcement.js';
+import { applyRule, noteBreach, type RuledRequest } from '../enforcement.js';
 
 /** Whether an ARN has a placeholder before its last part. */
 const hasEarlyPlaceholder = (arn: string): boolean =>

@@ -14,7 +14,7 @@ import {
   type PrincipalIds,
 } from '../policies/principal-ids.js';
 import type { Principal } from '../principal.js';
-import { isEnforced, noteBreach, noteRefusal, type RuledRequest } from './enforcement.js';
+import { isEnforced, noteBreach, noteRefusal, type RuledRequest } from '../enforcement.js';
 
 const rule = 'recreated-principal';
 

@@ -1,4 +1,4 @@
-import { noteBreach } from '../../auth/rules/enforcement.js';
+import { noteBreach } from '../../auth/enforcement.js';
 import type { Call } from '../../core/call.js';
 import {
   backupArn,

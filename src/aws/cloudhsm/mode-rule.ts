@@ -1,5 +1,5 @@
 // The rule `cluster-mode`.
-import { applyRule, noteBreach, type RuledRequest } from '../../auth/rules/enforcement.js';
+import { applyRule, noteBreach, type RuledRequest } from '../../auth/enforcement.js';
 import { HSM2 } from '../../cluster/records/cluster-states.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';

@@ -20,7 +20,7 @@ import {
   reliesOnPredecessor,
   selectPolicy,
 } from '../../auth/rules/recreated-principals.js';
-import type { RuledRequest } from '../../auth/rules/enforcement.js';
+import type { RuledRequest } from '../../auth/enforcement.js';
 import { localizeParams } from '../../auth/rules/partitions.js';
 import {
   integer,

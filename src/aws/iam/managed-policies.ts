@@ -14,7 +14,7 @@ import {
   type PolicyHolder,
 } from '../../auth/directory/principal-records.js';
 import { on, TAGS, UNTAGGED } from '../../auth/policies/service-authorization.js';
-import type { RuledRequest } from '../../auth/rules/enforcement.js';
+import type { RuledRequest } from '../../auth/enforcement.js';
 import { BOOLEAN, oneOf, required, string } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {

@@ -17,7 +17,7 @@ import { bindPrincipals, type PrincipalIds } from '../../auth/policies/principal
 import { checkPrincipals, listPrincipals } from '../../auth/rules/named-principals.js';
 import { showPolicy } from '../../auth/rules/recreated-principals.js';
 import { checkConditions } from '../../auth/rules/partitions.js';
-import type { RuledRequest } from '../../auth/rules/enforcement.js';
+import type { RuledRequest } from '../../auth/enforcement.js';
 import { required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import {

@@ -1,5 +1,5 @@
 // The rules about a log group's KMS key, which CloudWatch Logs must be able to use.
-import { applyRule } from '../../auth/rules/enforcement.js';
+import { applyRule } from '../../auth/enforcement.js';
 import { parseArn } from '../../core/arn.js';
 import type { Call } from '../../core/call.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';

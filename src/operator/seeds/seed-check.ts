@@ -2,7 +2,7 @@
 import type { Identities } from '../../auth/policies/identities.js';
 import { parsePolicy, parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import { parsePrincipal } from '../../auth/principal.js';
-import { noteBreach, type RuledRequest } from '../../auth/rules/enforcement.js';
+import { noteBreach, type RuledRequest } from '../../auth/enforcement.js';
 import { checkPrincipals, listPrincipals } from '../../auth/rules/named-principals.js';
 import { checkConditions } from '../../auth/rules/partitions.js';
 import { checkUnsentPolicy, policyLength } from '../../auth/rules/identity-policies.js';

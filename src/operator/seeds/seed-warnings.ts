@@ -1,5 +1,5 @@
 import type { Identities } from '../../auth/policies/identities.js';
-import { isEnforced } from '../../auth/rules/enforcement.js';
+import { isEnforced } from '../../auth/enforcement.js';
 import type { RuleBreach } from '../../core/call.js';
 import { isKmsKeyId } from '../../core/ids.js';
 import { line } from '../../core/text/printable-text.js';

@@ -67,10 +67,7 @@ export const ENDPOINT_SETTINGS = {
    */
   singleAccount: { type: types.boolean, default: false },
 
-  /**
-   * If it is unset, Keyspan refuses what AWS certainly refuses. `false` or `--no-enforce` only
-   * reports it. See [Differences from AWS](docs/reference/aws-differences.md).
-   */
+  /** See [the default](docs/reference/aws-differences.md). */
   enforce: {
     type: types.boolean,
     flag: '--enforce',

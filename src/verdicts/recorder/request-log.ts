@@ -195,7 +195,7 @@ export class RequestLog implements CallWatcher {
 
   #list(event: ApiCallEvent): void {
     const { requestId, refusedBreach } = event;
-    const breaches = refusedBreach ? [refusedBreach] : (event.breaches ?? []);
+    const breaches = refusedBreach ? [refusedBreach.breach] : (event.breaches ?? []);
     const resource = shortenName(event.resource);
     const { arn: caller } = event.caller.principal;
     const name = nameAction(event);

@@ -7,7 +7,8 @@ import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
 import { Installation } from '../../support/daemon/installation.js';
 
 const SEED = seedRole(allow('kms:*'));
-const EMPTY_VALUE = `keyspan call Encrypt '{"KeyId": "alias/app", "Plaintext": "AA==", "EncryptionContext": {"a": ""}}'`;
+const PARAMS = '{"KeyId": "alias/app", "Plaintext": "AA==", "EncryptionContext": {"a": ""}}';
+const EMPTY_VALUE = `keyspan call Encrypt '${PARAMS}'`;
 const MISSING_ROLE = 'keyspan key create --user arn:aws:iam::123456789012:role/absent';
 
 /** Prints which rules refuse its two requests, and swallows their errors. */
@@ -29,7 +30,8 @@ const START = `node -e "
   const { startKeyspan } = require('./package/dist/library/testing.cjs');
   startKeyspan({ hsms: 1, ...JSON.parse(process.argv[1]) }).then(async (keyspan) => {
     const env = { ...process.env, ...keyspan.env };
-    require('node:child_process').execFileSync('bash', ['-ec', env.PROBE], { env, stdio: 'inherit' });
+    const { execFileSync } = require('node:child_process');
+    execFileSync('bash', ['-ec', env.PROBE], { env, stdio: 'inherit' });
     await keyspan.stop();
   })"`;
 

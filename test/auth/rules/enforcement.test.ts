@@ -3,7 +3,7 @@ import {
   applyRule,
   type EnforcementSettings,
   type RuledRequest,
-} from '../../../src/auth/rules/enforcement.js';
+} from '../../../src/auth/enforcement.js';
 import { AWS_RULES, type AwsRuleId } from '../../../src/protocol/rules/aws-rules.js';
 import { OPT_IN_RULES } from '../../support/aws/rule-scene.js';
 import { ROOT } from '../../support/kms/kms-fixture.js';

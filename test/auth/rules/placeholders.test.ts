@@ -9,7 +9,7 @@ import { allow, toPolicy } from '../../support/aws/role-project.js';
 
 function listBreaches(document): { rule: string }[] {
   const request = { call: { breaches: [] } };
-  checkPlaceholders({}, request, document, Error);
+  checkPlaceholders({ enforcement: { enforce: false } }, request, document, Error);
   noteUnknownVariables(request, document);
   return request.call.breaches;
 }

@@ -283,8 +283,8 @@ const ACTION_CONDITIONS: [string, object, object, object][] = [
   [
     'PutKeyPolicy',
     { Null: { 'kms:BypassPolicyLockoutSafetyCheck': 'true' } },
-    { Policy: makePolicy(allow(root)) },
-    { Policy: makePolicy(allow(root)), BypassPolicyLockoutSafetyCheck: true },
+    { Policy: makePolicy(allow(alice)) },
+    { Policy: makePolicy(allow(alice)), BypassPolicyLockoutSafetyCheck: true },
   ],
   [
     'CreateGrant',

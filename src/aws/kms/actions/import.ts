@@ -1,4 +1,4 @@
-import { applyRule, noteBreach } from '../../../auth/rules/enforcement.js';
+import { applyRule, noteBreach } from '../../../auth/enforcement.js';
 import { joinParts } from '../../../core/commit.js';
 import { completionPart } from '../../../core/completion.js';
 import { materialLabel } from '../../../core/cryptography/material-ids.js';

@@ -8,7 +8,7 @@ import type { Statement } from '../../../auth/policies/statement.js';
 import { matchesPattern, readPattern } from '../../../auth/policies/wildcard.js';
 import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 import type { Identities } from '../../../auth/policies/identities.js';
-import type { RuledRequest } from '../../../auth/rules/enforcement.js';
+import type { RuledRequest } from '../../../auth/enforcement.js';
 import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
 import { checkConditions, checkResources } from '../../../auth/rules/partitions.js';
 import { S3Error } from '../errors.js';

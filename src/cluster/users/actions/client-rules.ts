@@ -1,5 +1,5 @@
 // The rules of the check that are about the requests of HSM users.
-import { isEnforced, type Enforcer } from '../../../auth/rules/enforcement.js';
+import { isEnforced, type Enforcer } from '../../../auth/enforcement.js';
 import { toClusterView } from '../../clusters.js';
 import { describeHsm } from '../../records/api-description.js';
 import { KeyspanError } from '../../../core/errors.js';

@@ -49,7 +49,8 @@ test.each([
   ['--no-enforce', 0],
 ])('run %s refuses %i of them, and its report lists them all', async (option, refused) => {
   const script = [...LENIENT, 'keyspan report'].join('; ');
-  const command = `keyspan run --hsms 2 --cloudhsm ${option} -- bash -c "$SCRIPT" 2>&1; echo exit $?`;
+  const run = `keyspan run --hsms 2 --cloudhsm ${option}`;
+  const command = `${run} -- bash -c "$SCRIPT" 2>&1; echo exit $?`;
   const env = { ...withoutNpm(), KEYSPAN_HOME: '', SCRIPT: script };
   const output = await outputIn(temporaryDirectory(), ['bash', '-c', command], env);
   expect(output.match(/"error_code": 1/g) ?? []).toHaveLength(refused);

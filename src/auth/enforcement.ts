@@ -1,13 +1,13 @@
 // Decides what happens to a request that breaks one of AWS's rules.
-import type { Call } from '../../core/call.js';
-import { LIMITS } from '../../core/limits.js';
+import type { Call } from '../core/call.js';
+import { LIMITS } from '../core/limits.js';
 import {
   AWS_RULES,
   explainBreach,
   type AwsBreach,
   type AwsRuleId,
-} from '../../protocol/rules/aws-rules.js';
-import type { Principal } from '../principal.js';
+} from '../protocol/rules/aws-rules.js';
+import type { Principal } from './principal.js';
 
 /** What the rules need of a request. Its audit event takes the violations from `call`. */
 export interface RuledRequest {
@@ -54,7 +54,8 @@ export function noteBreach(call: RuledRequest['call'], breach: AwsBreach): void 
 
 /** Records why a request is about to be refused, because its program may swallow the error. */
 export function noteRefusal(call: RuledRequest['call'], breach: AwsBreach): void {
-  call.refusedBreach = { ...breach, subject: shorten(breach.subject) };
+  const shortened = { ...breach, subject: shorten(breach.subject) };
+  call.refusedBreach = { breach: shortened, reason: explainBreach(shortened) };
 }
 
 /**
