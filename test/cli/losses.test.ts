@@ -103,7 +103,7 @@ const MENTIONS: Readonly<Record<string, string>> = {
   'console/pages/cluster/cluster-actions.ts': 'hsm wipe, cluster delete',
   // for what the same command has just created
   'cli/clusters/cluster-creation.ts': 'cluster delete',
-  'cli/installation/restart.ts': 'down --delete',
+  'cli/installation/restart/restart.ts': 'down --delete',
   'cli/kms/key-creation.ts': 'key delete',
   // without --force
   'daemon/home/leave-etcd.ts': 'machine remove',

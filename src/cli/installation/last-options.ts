@@ -5,11 +5,11 @@ import { readVariable } from '../../core/processes/environment.js';
 import { line } from '../../core/text/printable-text.js';
 import { isFreshCopy } from '../../home/home-processes.js';
 import { listGivenFlags, readVariableOptions } from '../../installation/project-settings.js';
-import { PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
+import { FLAGS, PORT_FLAGS, type DaemonOptions } from '../../settings/flags.js';
 import { readLastStart, type LastStart } from '../../settings/last-start.js';
 import { warnOnce } from '../../terminal/warn-once.js';
 
-const WITHOUT_IT = 'use `keyspan down` and `keyspan up` to go without it.';
+export const WITHOUT_IT = 'use `keyspan down` and `keyspan up` to go without it.';
 
 /** Adds the earlier options to those that are given, and the earlier variables to this process. */
 export function inherit<T extends DaemonOptions>(
@@ -24,13 +24,20 @@ export function inherit<T extends DaemonOptions>(
   // the port that clients now rely on is as good as any
   for (const { variable = '' } of PORT_FLAGS)
     if (process.env[variable] === '0' && variable in variables) delete process.env[variable];
+  const kept = { ...options };
+  for (const { option, variable = '' } of FLAGS) {
+    const value = readVariable(variable);
+    const isAnyPort = value === '0' && PORT_FLAGS.some((flag) => flag.option === option);
+    const isNew = value !== undefined && value !== variables[variable] && !isAnyPort;
+    if (isNew) delete kept[option];
+  }
   for (const [name, value] of Object.entries(variables)) process.env[name] ||= value;
   const own = listGivenFlags(given).map(({ option }) => [option, given[option]]);
-  const all: T = { ...given, ...options, ...Object.fromEntries(own) };
+  const all: T = { ...given, ...kept, ...Object.fromEntries(own) };
   try {
     readVariableOptions(all);
   } catch (error) {
-    const advice = `The last start had this variable. Set it anew, or ${WITHOUT_IT}`;
+    const advice = `The last start had this variable. Correct it, or ${WITHOUT_IT}`;
     throw rewordError(error, (message) => `${message} ${advice}`);
   }
   return all;

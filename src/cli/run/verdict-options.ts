@@ -5,7 +5,7 @@ import { warnOnce } from '../../terminal/warn-once.js';
 export const expectErrorsOption = (): Option =>
   new Option(
     '--expect-errors',
-    'pass even if every AWS request has failed, or if some had no known access key',
+    'allow AWS requests that fail: all of them, for a missing wait, or for an unknown access key',
   );
 
 export const noRequireWaitsOption = (): Option =>

@@ -50,10 +50,12 @@ export async function planNesting(
   { kind, home }: Inner,
 ): Promise<Nesting> {
   const { recording: commands, project } = outerCommands;
+  // a plain run keeps no record, but it has ports too
+  const homes = [...commands, ...(outerCommands.home ? [{ home: outerCommands.home }] : [])];
   const found = await findEphemeral(findOuterHome(kind, outerCommands));
   if (!found) {
     const options = await addProjectSettings(given, home);
-    return { options: await avoidPorts(options, commands) };
+    return { options: await avoidPorts(options, homes) };
   }
   const outer = await examineOuter(found);
   // the outer installation has that project's settings, or its own flags instead
@@ -68,10 +70,10 @@ export async function planNesting(
   }
   if (choice === 'empty') {
     const whole = isSameProject ? await addProjectSettings(given, home) : own;
-    return { options: await avoidPorts(whole, commands) };
+    return { options: await avoidPorts(whole, homes) };
   }
   const origin = describeOrigin(outer.home, commands, { isCopied: choice === 'copy' });
-  const options = await avoidPorts(inheritSettings(own, outer), commands);
+  const options = await avoidPorts(inheritSettings(own, outer), homes);
   return { options: { ...options, inheritance: planInheritance(origin) } };
 }
 
@@ -159,18 +161,18 @@ function hasOtherFile(
 /** An outer command may have taken its port from the same variable or project file. */
 export async function avoidPorts<T extends DaemonOptions>(
   options: T,
-  commands: readonly OuterCommand[],
+  commands: readonly Pick<OuterCommand, 'home'>[],
 ): Promise<T> {
   const fixed = PORT_FLAGS.filter(({ option }) => options[option]);
   if (fixed.length === 0) return options;
   const taken = (await Promise.all(commands.map(listPorts))).flat();
   const moved = fixed.filter(({ option }) => taken.includes(Number(options[option])));
   for (const { long } of moved)
-    note(`Warning: the surrounding keyspan command has this --${long}, so another one is used.`);
+    note(`Warning: the surrounding keyspan command has the same ${long}, so another is used.`);
   return { ...options, ...Object.fromEntries(moved.map(({ option }) => [option, 0])) };
 }
 
-async function listPorts({ home }: OuterCommand): Promise<(number | null)[]> {
+async function listPorts({ home }: Pick<OuterCommand, 'home'>): Promise<(number | null)[]> {
   const status = await findStatus(findOriginalHome(home));
   return status ? Object.values(findPorts(status)) : [];
 }

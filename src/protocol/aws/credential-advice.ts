@@ -1,12 +1,14 @@
 // Tests that were written for another emulator often have no credentials, or made-up ones.
 
-/** Whether an error code says that a request is unsigned, or has an unknown access key. */
+/** Whether a code says that a request is unsigned, or has an unknown access key or secret. */
 export const lacksKnownKey = (code: string): boolean =>
   /MissingAuthentication|UnrecognizedClient|InvalidClientTokenId|InvalidAccessKeyId/.test(code) ||
+  // S3 has another code for this, which correct tests provoke by altering a presigned URL
+  code === 'InvalidSignatureException' ||
   // EC2 has one code for these and for a wrong signature
   code.includes('AuthFailure');
 
-/** Like `lacksKnownKey`, but also for a wrong or incomplete signature. */
+/** Like `lacksKnownKey`, but for any wrong or incomplete signature. */
 export const lacksValidSignature = (code: string): boolean =>
   lacksKnownKey(code) || /SignatureDoesNotMatch|(?<!KMS)(?:Invalid|Incomplete)Signature/.test(code);
 

@@ -106,8 +106,8 @@ export function explainUnknownKeys(
   );
   if (!isRefused || expectErrors) return undefined;
   return (
-    'Some AWS requests were unsigned or had an unknown access key, so they were not checked. ' +
-    'If that is intended, add --expect-errors.'
+    'Some AWS requests were unsigned or had an unknown access key or secret, so they were not ' +
+    'checked. If that is intended, add --expect-errors.'
   );
 }
 

@@ -11,6 +11,8 @@ export const UNANSWERED =
   'or a program fetched too many function lists, ' +
   'so some calls went on without their injected failures';
 
+const KEEP_RECORDS = 'To judge that too, start it with --reports DIR, and run keyspan report DIR.';
+
 /** The other gaps are only listed. */
 const FATAL: readonly Gap['kind'][] = [
   'lost-calls',
@@ -78,7 +80,7 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
         'If that is intended, delete that file.'
       );
     case 'earlier-start':
-      return 'What happened before Keyspan was restarted. To keep that, start it with --reports.';
+      return `What happened before Keyspan was restarted. ${KEEP_RECORDS}`;
     case 'unlisted-denials':
       return `${count(times, 'more denied request')}, for which the list had no room.`;
     case 'unlisted-notes':

@@ -101,7 +101,8 @@ test('an existing home does not move to another partition', async () => {
   await using scene = new RuleScene();
   await scene.start({ region: 'us-east-1' });
   await scene.daemon.down();
-  await scene.start();
+  await expect(scene.start()).rejects.toThrow('give --region us-east-1');
+  await scene.start({ region: 'us-east-1' });
   expect(await (await scene.begin()).createKey()).toMatch(/^arn:aws:kms:us-gov-west-1:/);
 });
 

@@ -212,7 +212,9 @@ describe.each([
   test('on a follower without a leader', async () => {
     const lost = (): Promise<never> => Promise.reject(new KeyspanError('StoreUnavailable', 'Lost'));
     const machine = { lease: { isHeld: false }, leader: { open: lost } } as never;
-    await using follower = createServer((...both) => void forwardHttp(machine, ...both));
+    await using follower = createServer(
+      (...both) => void forwardHttp({ machine, localUsers: 'trusted' }, ...both),
+    );
     await once(follower.listen(0, '127.0.0.1'), 'listening');
     const there = `http://127.0.0.1:${(follower.address() as AddressInfo).port}`;
     expect(await ask(action, { url: there })).toEqual(failure(503, 'ServiceUnavailableException'));
@@ -226,6 +228,8 @@ test("a follower serves KMS's requests itself, whatever their path", () => {
     ['/aws', 'x-amz-target', 'TrentService.Encrypt'],
   ]) {
     const request = { method: 'POST', url: path, rawHeaders, headers: {} };
-    expect(forwardHttp(machine, request as never, undefined as never)).toBe(false);
+    expect(
+      forwardHttp({ machine, localUsers: 'trusted' }, request as never, undefined as never),
+    ).toBe(false);
   }
 });

@@ -222,7 +222,9 @@ describe.each(NAMES)('%s', (service) => {
   test('answers in its own envelope on a follower without a leader', async () => {
     const lost = (): Promise<never> => Promise.reject(new KeyspanError('StoreUnavailable', '<&>'));
     const machine = { lease: { isHeld: false }, leader: { open: lost } } as never;
-    await using follower = createServer((...both) => void forwardHttp(machine, ...both));
+    await using follower = createServer(
+      (...both) => void forwardHttp({ machine, localUsers: 'trusted' }, ...both),
+    );
     await once(follower.listen(0, '127.0.0.1'), 'listening');
     const { port } = follower.address() as AddressInfo;
     const response = await ask(service, { url: `http://127.0.0.1:${port}` });

@@ -140,7 +140,8 @@ describe('a damaged cluster', () => {
       { key: 'b2', kind: 'token', token },
     ];
     const hsms = [{ ...check.hsms[0], missing: 2 }];
-    installation.admin = () => ({ ...check, clean: false, lost: 2, lostKeys, hsms });
+    const plan = { step: 'give-up' };
+    installation.admin = () => ({ ...check, clean: false, lost: 2, lostKeys, hsms, plan });
     const text = (await run('cluster', 'check')).stdout.toString();
     expect(text).toContain('lost: a1, an object of the token test\n');
     expect(text).toContain('keyspan cluster discard-lost\n');

@@ -1,9 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, assert, beforeEach, expect, test } from 'vitest';
+import { packageFile } from '../../../src/core/package-file.js';
 import type { StatusDocument } from '../../../src/protocol/keyspan/operator.js';
 import { keyspan, type Outcome } from '../../support/daemon/command.js';
 import { inShell } from '../../support/daemon/shell.js';
+import { freePort } from '../../support/free-port.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -156,4 +158,28 @@ test('restart and up --recover keep the settings of the last start', async () =>
   await succeed('down');
   await succeed('up --detach --recover --auth verify');
   expect((await readStatus()).settings).toMatchObject({ ...kept, auth: 'verify' });
+});
+
+test(
+  'restart never lets an earlier option hide a new variable or an edit',
+  MANY_STEPS,
+  async () => {
+    await succeed(`${UP} --auth any --no-enforce`);
+    await succeed('restart', { KEYSPAN_ENFORCE: 'true' });
+    expect((await readStatus()).settings).toMatchObject({ auth: 'any', enforce: true });
+
+    configure('auth: verify');
+    expect(await fail('restart')).toContain('--auth of the last start overrides its auth');
+    await succeed('restart --auth verify');
+    expect((await readStatus()).settings).toMatchObject({ auth: 'verify', enforce: true });
+  },
+);
+
+test('a run inside a plain run leaves it the port of their variable', async () => {
+  const port = await freePort();
+  const words = ['run', '--hsms', '1', '--'];
+  const inner = [process.execPath, packageFile('dist/cli/keyspan.cjs'), ...words, 'true'];
+  const env = { KEYSPAN_PORT: String(port), KEYSPAN_HOME: '' };
+  const outcome = await keyspan([...words, ...inner], { env });
+  expect(outcome).toMatchObject({ code: 0, stderr: expect.stringContaining('the same port') });
 });

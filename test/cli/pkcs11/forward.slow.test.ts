@@ -17,9 +17,9 @@ let fixture: P11Fixture;
 let remote: string[];
 beforeAll(async () => {
   fixture = await P11Fixture.start({ hsms: 2 });
-  const { customerCa, clientCertificate, clientKey } = fixture.daemon.home;
+  const { clientCertificate, clientKey } = fixture.daemon.home;
   const { endpoints } = await fixture.daemon.status();
-  remote = ['--endpoint', endpoints.websocket.join(), '--ca', customerCa];
+  remote = ['--endpoint', endpoints.websocket.join()];
   remote.push('--certificate', clientCertificate, '--private-key', clientKey);
 });
 afterAll(async () => {
@@ -46,15 +46,17 @@ class Program {
   }
 }
 
-function forward(socket: string, ...options: string[]): Program {
-  const words = ['pkcs11', 'forward', '--listen', socket, ...remote, ...options];
+const readCa = (path = fixture.daemon.home.customerCa): string[] => ['--ca', path];
+
+function forward(socket: string, ca?: string): Program {
+  const words = ['pkcs11', 'forward', '--listen', socket, ...remote, ...readCa(ca)];
   return new Program([packageFile('dist/cli/keyspan.cjs'), ...words]);
 }
 
 describe('keyspan pkcs11 forward', () => {
   test('keeps running although a certificate from its options is refused', async () => {
     const socket = join(temporaryDirectory(), 'p11.sock');
-    const forwarder = forward(socket, '--ca', fixture.daemon.home.awsRoot);
+    const forwarder = forward(socket, fixture.daemon.home.awsRoot);
     onTestFinished(() => void forwarder.child.kill());
     expect(await forwarder.line()).toContain(socket);
   });
@@ -90,7 +92,7 @@ describe('keyspan pkcs11 forward', () => {
 
   test('replaces the socket of a process that has exited, but no other file', async () => {
     const run = async (socket: string): Promise<string> =>
-      (await keyspan(['pkcs11', 'forward', '--listen', socket, ...remote])).stderr;
+      (await keyspan(['pkcs11', 'forward', '--listen', socket, ...remote, ...readCa()])).stderr;
     const folder = temporaryDirectory();
     const file = join(folder, 'file');
     writeFileSync(file, 'precious');
@@ -126,7 +128,7 @@ describe('keyspan pkcs11 forward', () => {
       1,
       expect.stringContaining('--ca'),
     ]);
-    const plain = [...remote.slice(2), '--endpoint', 'ws://127.0.0.1:1'];
+    const plain = [...remote.slice(2), ...readCa(), '--endpoint', 'ws://127.0.0.1:1'];
     expect(await run(...socket, ...plain)).toEqual([252, expect.stringContaining('wss://')]);
   });
 });

@@ -162,6 +162,7 @@ test.each<[string, Changes, Partial<Demands>?]>([
   ['unknown access key', refusing('MissingAuthenticationTokenException')],
   ['unknown access key', refusing('UnrecognizedClientException')],
   ['unknown access key', refusing('others')],
+  ['unknown access key', refusing('InvalidSignatureException')],
   ['were not counted', { waste: undefined }, { failOnWaste }],
   ['were not counted', { waste: { notes: [], isIncomplete: true } }, { failOnWaste }],
   ['1 more finding', { calls: { omitted: 1 } }],

@@ -3,20 +3,16 @@
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CURVES, type Curve } from '../../../../src/core/cryptography/curves.js';
-import type { Home } from '../../../../src/core/home-paths.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, ckrName } from '../../../../src/core/pkcs11.js';
 import { CKF_MECHANISM } from '../../../../src/protocol/p11/mechanism-table.js';
 import type { P11Mechanism } from '../../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../../src/protocol/p11/wire.js';
-import { listCoverage } from '../../../../src/verdicts/analysis/coverage.js';
-import { toReport } from '../../../../src/verdicts/check/report.js';
-import { mergeRecords } from '../../../../src/verdicts/runner/merge-records.js';
 import { KeyStoreScene, KMS_PASSWORD } from '../../../support/kms/key-store-scene.js';
 import { P11Client } from '../../../support/pkcs11/p11-client.js';
 import { refusal } from '../../../support/pkcs11/p11-connection.js';
 import { aesKey, template } from '../../../support/pkcs11/p11-fixture.js';
 import { ProfileFixture, type UserSession } from '../../../support/pkcs11/p11-profile.js';
-import { finishRecord, readCheck, startCheck } from '../../../support/daemon/records.js';
+import { readCheck, startCheck } from '../../../support/daemon/records.js';
 
 type Attributes = Parameters<typeof template>[0];
 type Scenario = (user: UserSession) => Promise<unknown>;
@@ -271,22 +267,6 @@ describe.for(['cloudhsm', 'cloudhsm-fips'] as const)('%s', (target) => {
     const [slot = 0] = await client.slots();
     expect(await client.call('C_GetMechanismInfo', [slot, type])).toEqual(info);
   });
-});
-
-test('the check says that FIPS mode is off only if a session was on another cluster', async () => {
-  const record = async (home: Home, user: UserSession) => {
-    await startCheck(home);
-    await generate(CKM.AES_KEY_GEN, 32)(user);
-    return await finishRecord(home);
-  };
-  const fips = await record(scene.account.daemon.home, users['cloudhsm-fips']);
-  const other = await record(fixture.daemon.home, users.cloudhsm);
-  const saysOff = (...records: Parameters<typeof mergeRecords>[0]): boolean =>
-    listCoverage(toReport(mergeRecords(records)))
-      .join()
-      .includes('FIPS mode is off');
-  expect([saysOff(fips), saysOff(fips, fips)]).toEqual([false, false]);
-  expect([saysOff(other), saysOff(fips, other), saysOff(other, fips)]).toEqual([true, true, true]);
 });
 
 test('an Ed25519 key is of the type CKK_EC, and its point is a SubjectPublicKeyInfo', async () => {

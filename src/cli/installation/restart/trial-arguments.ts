@@ -1,4 +1,4 @@
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { InstallationStatus } from '../../../protocol/keyspan/operator.js';
 
 /** The arguments of a trial start. They include what only the running daemon's store has. */
 export function listTrialArguments(status: InstallationStatus): string[] {

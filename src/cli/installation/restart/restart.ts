@@ -1,46 +1,51 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { KeyspanError, rewordError } from '../../core/errors.js';
-import { hasDatabase, isHome } from '../../home/home-contents.js';
-import type { Home } from '../../core/home-paths.js';
-import { findHome } from '../../home/find-home.js';
-import { findService } from '../../home/service.js';
-import { line } from '../../core/text/printable-text.js';
-import { sh } from '../../core/text/shell-words.js';
-import type { InstallationStatus, StartSettings } from '../../protocol/keyspan/operator.js';
-import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { FLAGS_WITHOUT_RECOVERY, type DaemonOptions } from '../../settings/flags.js';
-import { describeStart } from '../../settings/last-start.js';
-import { ALL_SETTINGS } from '../../settings/settings.js';
-import type { Command } from '../command.js';
+import { KeyspanError, rewordError } from '../../../core/errors.js';
+import { hasDatabase, isHome } from '../../../home/home-contents.js';
+import type { Home } from '../../../core/home-paths.js';
+import { findHome } from '../../../home/find-home.js';
+import { findService } from '../../../home/service.js';
+import { line } from '../../../core/text/printable-text.js';
+import { sh } from '../../../core/text/shell-words.js';
+import type { InstallationStatus, StartSettings } from '../../../protocol/keyspan/operator.js';
+import type { TokenSpec } from '../../../protocol/keyspan/token-specs.js';
+import { FLAGS_WITHOUT_RECOVERY, type DaemonOptions } from '../../../settings/flags.js';
+import { describeStart } from '../../../settings/last-start.js';
+import { ALL_SETTINGS } from '../../../settings/settings.js';
+import type { Command } from '../../command.js';
 import {
   openSeed,
   startDaemon,
   startTimeoutMs,
   startWithin,
-} from '../../installation/daemon-process.js';
-import { DaemonFile } from '../../installation/daemon-file.js';
-import { requireOwnHome } from '../../home/home-owner.js';
-import { askIfKnown, CANNOT_RESTART } from '../../installation/daemon-version.js';
-import { callAnyVersion, callOperator, findAnyStatus } from '../../installation/operator-client.js';
-import { checkRequirements } from '../../installation/requirements.js';
-import { createTokens } from '../../installation/softhsm/create-tokens.js';
-import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
+} from '../../../installation/daemon-process.js';
+import { DaemonFile } from '../../../installation/daemon-file.js';
+import { requireOwnHome } from '../../../home/home-owner.js';
+import { askIfKnown, CANNOT_RESTART } from '../../../installation/daemon-version.js';
+import {
+  callAnyVersion,
+  callOperator,
+  findAnyStatus,
+} from '../../../installation/operator-client.js';
+import { checkRequirements } from '../../../installation/requirements.js';
+import { createTokens } from '../../../installation/softhsm/create-tokens.js';
+import { parseTokens, selectProfile } from '../../../installation/softhsm/token-option.js';
 import { listTrialArguments } from './trial-arguments.js';
-import { withStartOptions } from '../start-options.js';
-import { EXIT, getExitCode, note, printError } from '../../terminal/output.js';
-import { stop } from './daemon-stop.js';
-import { HomeLock } from '../../home/home-lock.js';
-import { addSeed, up, type UpOptions } from './up.js';
-import { listWanted } from '../../installation/wanted-settings.js';
-import { readFileSettings } from '../../settings/read-settings.js';
-import { findLastStart, inherit } from './last-options.js';
-import { requireChangeable } from './unmet-settings.js';
-import { addHome } from '../../terminal/advised-home.js';
-import { isHomeless } from './homeless-daemon.js';
+import { withStartOptions } from '../../start-options.js';
+import { EXIT, getExitCode, note, printError } from '../../../terminal/output.js';
+import { stop } from '../daemon-stop.js';
+import { HomeLock } from '../../../home/home-lock.js';
+import { addSeed, up, type UpOptions } from '../up.js';
+import { listWanted } from '../../../installation/wanted-settings.js';
+import { readFileSettings } from '../../../settings/read-settings.js';
+import { findLastStart } from '../last-options.js';
+import { inheritForRestart } from './restart-options.js';
+import { requireChangeable } from '../unmet-settings.js';
+import { addHome } from '../../../terminal/advised-home.js';
+import { isHomeless } from '../homeless-daemon.js';
 
 export function define(program: Command): void {
   const command = program
-    .add('restart', 'restart the installation, with the same options and any that you add')
+    .add('restart', 'restart the installation, with the same settings and any that you add')
     .option(
       '-d, --detach',
       'has no effect: a restarted installation always runs in the background',
@@ -75,7 +80,7 @@ async function replaceHomelessDaemon(
   const last = describeStart(status, await readStartSettings(home));
   const hsms = isHome(home) ? undefined : status.cluster?.hsms.length;
   // it reads its seed and tokens before it ends the old daemon
-  return await up({ ...(hsms && { hsms }), ...inherit(last, given) });
+  return await up({ ...(hsms && { hsms }), ...(await inheritForRestart(home, last, given)) });
 }
 
 /** @throws KeyspanError KeyspanRefused if a restart would lose them */
@@ -116,7 +121,7 @@ async function startAgain(home: Home, given: UpOptions): Promise<number> {
   if (last.options.pkcs11Profile === 'softhsm' && given.token === undefined) {
     note(addHome('PINs are not saved. For `keyspan env` to print one, add --token LABEL:PIN.'));
   }
-  return await up(inherit(last, given));
+  return await up(await inheritForRestart(home, last, given));
 }
 
 /**
@@ -132,12 +137,16 @@ async function replaceDaemon(
   requireRestartable(status, previous);
   const last = describeStart(status, previous);
   using seed = openSeed(given);
-  const wanted = { ...inherit(last, given), ...(seed && { seed: seed.path }) };
+  const wanted = {
+    ...(await inheritForRestart(home, last, given)),
+    ...(seed && { seed: seed.path }),
+  };
   const options = { ...wanted, ...(await selectProfile(parseTokens(given), home, wanted)) };
   const trial = checkStart(home, options, status);
   await (seed?.during(trial) ?? trial);
   const tokens = await findKnownTokens(home, status);
 
+  if ('seed' in previous.flags && !seed) note('To apply the seed again, add --seed FILE.');
   await stop(home, given);
   const code = await up(options).catch((error: unknown) => {
     printError(error);
