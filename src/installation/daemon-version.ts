@@ -11,7 +11,7 @@ import { readVersion } from '../core/package-file.js';
 import { line } from '../core/text/printable-text.js';
 import { sh } from '../core/text/shell-words.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
-import { send } from './operator-transport.js';
+import { awaitSockets, send } from './operator-transport.js';
 
 /** For each socket's path, the socket on which a daemon of this version has answered. */
 const accepted = new BoundedMap<string | undefined>(LIMITS.records_max);
@@ -26,7 +26,8 @@ function identifySocket(path: string): string {
  * Asks each daemon for its version once.
  * @throws KeyspanError KeyspanRefused with the remedy, or the errors of a request
  */
-export async function requireOwnVersion(home: Home, timeoutMs: number): Promise<void> {
+export async function requireOwnVersion(given: Home, timeoutMs: number): Promise<void> {
+  const home = await awaitSockets(given);
   const path = home.operatorSocket;
   const socket = tryOr(() => identifySocket(path), undefined);
   if (socket !== undefined && accepted.get(path) === socket) return;
@@ -48,7 +49,7 @@ export async function askIfKnown<A extends 'Version' | 'StartSettings'>(
   timeoutMs: number = LIMITS.operator_timeout_ms,
 ): Promise<OperatorResults[A] | undefined> {
   try {
-    return (await send(home, action, {}, timeoutMs)) as OperatorResults[A];
+    return (await send(await awaitSockets(home), action, {}, timeoutMs)) as OperatorResults[A];
   } catch (error) {
     const isUnknown = error instanceof ServiceError && error.code === 'UnknownOperationException';
     if (isUnknown) return undefined;

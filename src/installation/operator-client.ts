@@ -19,11 +19,9 @@ import type {
 } from '../protocol/keyspan/operator.js';
 import type { JsonParams } from '../protocol/action.js';
 import type { Exact, Json } from '../protocol/schema.js';
-import { findOriginalHome } from '../home/find-home.js';
-import { findDaemon } from '../home/home-processes.js';
 import { findHolder } from '../home/lock-file.js';
 import { requireOwnVersion } from './daemon-version.js';
-import { exchange, explain, send } from './operator-transport.js';
+import { awaitSockets, exchange, explain, send } from './operator-transport.js';
 
 export type OperatorRequest<A extends OperatorAction> = JsonParams<(typeof OPERATOR_ACTIONS)[A]>;
 /** Only the results of HSM users' actions contain bytes. */
@@ -84,22 +82,6 @@ async function approach(home: Home): Promise<Home> {
 }
 
 const POLL_MS = 50;
-
-/**
- * Gives a running daemon a moment to create its sockets again if they have vanished.
- * @returns the home with the sockets' current paths
- */
-export async function awaitSockets(given: Home): Promise<Home> {
-  const deadline = deadlineIn(LIMITS.socket_return_timeout_ms);
-  let home = given;
-  const isSettled = (): boolean => existsSync(home.runtime) || !findDaemon(home);
-  const isSettledNow = (): boolean => {
-    home = findOriginalHome(home.root);
-    return isSettled();
-  };
-  if (!isSettled()) await waitUntil(isSettledNow, { deadline, pollMs: POLL_MS });
-  return home;
-}
 
 /**
  * A script that runs `keyspan up &` inside a check may take the check's installation for its own,

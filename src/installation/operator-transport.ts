@@ -2,6 +2,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { readServiceError } from '../client/service-error.js';
+import { deadlineIn, waitUntil } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { attachDetail, readDetail, withKind } from '../core/errors/detail.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
@@ -10,6 +11,7 @@ import type { Home } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { isSuspended } from '../core/processes/process-identity.js';
 import { formatSender, SENDER_HEADER } from '../core/processes/sender.js';
+import { findOriginalHome } from '../home/find-home.js';
 import { findDaemon } from '../home/home-processes.js';
 import { findService, suggestStart } from '../home/service.js';
 import type { OperatorAction } from '../protocol/keyspan/operator.js';
@@ -34,6 +36,24 @@ function checkSuspension(home: Home): void {
   if (pid === undefined || !isSuspended(pid)) return;
   tellSuspension?.(`Waiting for the daemon, which is suspended. To resume it: kill -CONT ${pid}`);
   tellSuspension = undefined;
+}
+
+const POLL_MS = 50;
+
+/**
+ * Gives a running daemon a moment to create its sockets again if they have vanished.
+ * @returns the home with the sockets' current paths
+ */
+export async function awaitSockets(given: Home): Promise<Home> {
+  const deadline = deadlineIn(LIMITS.socket_return_timeout_ms);
+  let home = given;
+  const isSettled = (): boolean => existsSync(home.runtime) || !findDaemon(home);
+  const isSettledNow = (): boolean => {
+    home = findOriginalHome(home.root);
+    return isSettled();
+  };
+  if (!isSettled()) await waitUntil(isSettledNow, { deadline, pollMs: POLL_MS });
+  return home;
 }
 
 export async function send(

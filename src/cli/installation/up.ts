@@ -234,8 +234,8 @@ async function awaitRunning(
   while (!existsSync(home.operatorSocket)) {
     // the operator client is loaded lazily, because it is not needed when no daemon is running
     if (!findDaemon(home) || hasPassed(deadline)) return undefined;
-    const { awaitSockets } = await import('../../installation/operator-client.js');
-    const { whyUnreachable } = await import('../../installation/operator-transport.js');
+    const { awaitSockets, whyUnreachable } =
+      await import('../../installation/operator-transport.js');
     home = await awaitSockets(home);
     const obstacle = whyUnreachable(home);
     if (obstacle !== undefined) throw new KeyspanError('KeyspanConnection', obstacle);
