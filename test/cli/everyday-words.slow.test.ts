@@ -66,7 +66,8 @@ describe('an error', () => {
 
 test('a seed with keys and no cluster gets a hint that can be followed', () => {
   const message = 'The seed has keys, but this installation has no cluster of its own.';
-  const shown = formatError(undefined, { code: 'KeyspanConfig', message }, 'keyspan run');
+  const error = { code: 'KeyspanConfig', message, detail: { kind: 'seed-needs-cluster' } };
+  const shown = formatError(error, error, 'keyspan run');
   expect(shown).toContain('without --no-cluster');
 });
 

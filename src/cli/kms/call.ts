@@ -1,5 +1,6 @@
 import { ServiceError } from '../../client/service-error.js';
 import { KeyspanError } from '../../core/errors.js';
+import { findDetail } from '../../core/errors/released-wording.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { connectToCluster } from '../../installation/cluster-client.js';
 import type { Command } from '../command.js';
@@ -120,6 +121,7 @@ function findHint(error: unknown, action: string): string | undefined {
   if (!(error instanceof ServiceError || error instanceof KeyspanError)) return undefined;
   if (error.code === 'UnknownOperationException') return suggestAction(action);
   const isInvalid = ['ValidationException', 'SerializationException'].includes(error.code);
+  if (findDetail(error)?.kind === 'reason-in-audit') return undefined;
   const help = inlineSh`keyspan call ${action} --help`;
   return isInvalid ? `${help} lists its fields.` : undefined;
 }
