@@ -24,9 +24,10 @@ afterAll(async () => {
 
 test("the manual's examples work against the XKS proxy and KMS", async () => {
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: installation.home };
-  await expectWalkthrough([PAGE], (script) =>
-    outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env),
-  );
+  await expectWalkthrough([PAGE], (written) => {
+    const script = written.replace('--xks-port 8443', '--xks-port 0');
+    return outputIn(temporaryDirectory(), ['bash', '-euo', 'pipefail', '-c', script], env);
+  });
 }, 120_000);
 
 test("the manual's policy is valid", () => {

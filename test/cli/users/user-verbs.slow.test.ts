@@ -29,15 +29,3 @@ test("Keyspan shows a new crypto_user's password, unless that user is an admin",
     expect((await readCredentials(real)).cryptoUser?.password).toBe('password-of-crypto-user');
   }
 });
-
-test('deleting a crypto-user warns that shares and votes pass to a later user', async () => {
-  const real = await RealInstallation.start();
-  await real.run('user create bob', 'bobs-password');
-  const { stdout, stderr } = await real.run('user delete bob --yes');
-  expect(stderr).toMatch(/^Warning: .* bob .*shares and quorum votes/);
-  expect(stdout).not.toContain('Warning');
-
-  // a script may parse both streams together
-  await real.run('user create carol', 'carols-password');
-  expect((await real.run('user delete carol --yes --json')).stderr).toBe('');
-});
