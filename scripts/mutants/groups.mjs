@@ -255,6 +255,8 @@ export const GROUPS = [
       'src/verdicts/check/verdict.ts',
       'src/verdicts/drill/verdict.ts',
       'src/verdicts/drill/outcome.ts',
+      'src/verdicts/drill/judge/damage.ts',
+      'src/verdicts/drill/judge/work.ts',
       'src/verdicts/permissions/learn.ts',
       'src/verdicts/permissions/expected-denials.ts',
       'src/verdicts/xks-check/judge.ts',

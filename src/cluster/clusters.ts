@@ -188,11 +188,12 @@ async function eraseRecords(store: RunningClusterOptions['store'], id: ClusterId
 /** Builds the view of a cluster and its HSMs that descriptions are made from. */
 export const toClusterView = ({ record, members }: RunningCluster): ClusterView => ({
   record,
-  members: members.map(({ record: hsm, supervisor, isLeaving, isNew }) => ({
+  members: members.map(({ record: hsm, supervisor, isLeaving, isNew, hasFailedCreation }) => ({
     record: hsm,
     state: supervisor.state,
     isLeaving,
     isNew,
+    hasFailedCreation,
   })),
 });
 

@@ -79,7 +79,7 @@ export async function startServices(
   const served = await openKmsServices(context, hsms);
   opened.kms = served.kms;
   opened.s3 = served.s3;
-  if (context.faults) context.faults.kmsKeys = served.kms.inventory;
+  if (context.faults) context.faults.kmsResources = served.kms.inventory;
   const aws = await openAwsEndpoint({ ...context, ...served, hsms }, enis);
   operator.add(rootCredentialHandlers(clusters, context.secrets, served.callers));
   operator.add({ ...pkcs11.handlers, AwsListen: ({ ports }) => aws.move(ports).then(() => ({})) });

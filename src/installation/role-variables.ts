@@ -32,14 +32,24 @@ const findRolePlan = (): RecordPlan | undefined =>
   listOuterCommands().find(({ plan }) => plan.role)?.plan;
 
 /**
- * The access key of a kit's own clients inside a command with a role, where `test` is that role.
- * @returns undefined outside such a command
+ * The access key of a kit's own clients inside a command with a role, where `test` is that role, or
+ * inside a drill.
+ * @returns undefined outside such commands
  */
 export async function findKitKey(home: Home): Promise<Credentials | undefined> {
   const role = await findOuterRole(home);
-  if (role === undefined) return undefined;
-  if (!findRolePlan()?.role?.includesKits) return await callOperator(home, 'KitKey');
+  if (role === undefined) return await findDrillKey(home);
+  if (!findRolePlan()?.role?.includesKits) return await callOperator(home, 'KitKey', {});
   return await readKeyWithoutToken(home, role);
+}
+
+/**
+ * The key of an account's root by which a drill knows a kit's own clients.
+ * @returns undefined outside a drill
+ */
+export async function findDrillKey(home: Home, account?: string): Promise<Credentials | undefined> {
+  const isDrilled = listOuterCommands().some(({ plan }) => plan.drill);
+  return isDrilled ? await callOperator(home, 'KitKey', { account }) : undefined;
 }
 
 /** The kits' settings for a client have no field for a session token, unlike their variables. */

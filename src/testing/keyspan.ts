@@ -10,6 +10,7 @@ import { homeModuleVariables } from '../native-files/home-module.js';
 import { KeyspanClient, type Credentials } from '../client/client.js';
 import {
   credentialVariables,
+  findDrillKey,
   findKitKey,
   readCertificateVariables,
   readRoleVariables,
@@ -293,7 +294,7 @@ export class Keyspan implements AsyncDisposable {
     const key = { caller: rootArn(id), accessKeyId: credentials.accessKeyId };
     const certificate = await readCertificateVariables(this.#home, key);
     const env = replaceCaller(this.env, { ...credentialVariables(credentials), ...certificate });
-    return this.#toAccount(id, credentials, env);
+    return this.#toAccount(id, (await findDrillKey(this.#home, id)) ?? credentials, env);
   }
 
   /**

@@ -292,15 +292,16 @@ export class Connection {
     call: Call,
   ): Promise<Result> {
     const { action, params } = request;
-    const { kms, socket } = this.#options;
+    const { kms, socket, region, principal, accessKeyId } = this.#options;
     // an injected delay does not count toward the request's deadline
     const leftMs = remainingMs(call.deadline);
     const arrived = {
       name: `kms:${action}`,
-      kms: { params, region: this.#options.region },
+      kms: { params, region, account: principal.account, accessKeyId },
       requestId: call.requestId,
       socket,
       isShared: true,
+      isSetUp: this.#caller.origin?.isSetUp,
     };
     const perform = (given: unknown): Promise<Result> =>
       this.#performKms(

@@ -24,6 +24,8 @@ export interface AuthenticatedCaller {
   readonly check: () => void;
   /** whether it has presented a certificate of `cert issue`, or a home's own */
   readonly isIssued?: boolean;
+  /** absent for a caller with a certificate */
+  readonly accessKeyId?: string;
   /** whether its certificate reaches nothing but KMS */
   readonly isKmsOnly?: boolean;
   /**
@@ -66,5 +68,5 @@ export function signedCaller(
     if (isUnregistered || keys.find(key.id, token)) return;
     throw new KeyspanError('UnrecognizedClientException', INVALID_TOKEN);
   };
-  return { principal: key.principal, check, objection };
+  return { principal: key.principal, accessKeyId: key.id, check, objection };
 }

@@ -77,13 +77,15 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
     },
     response: { Hsm: field.HSM },
     access: on.cluster(),
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, { requestId }) => {
       const cluster = requireCluster(parts, params.ClusterId, caller);
-      const { id } = await parts.control.createHsm(
+      const created = await parts.control.createHsm(
         cluster,
         params.AvailabilityZone,
         params.IpAddress,
       );
+      created.hasFailedCreation = parts.faults?.failsLater(requestId) === true;
+      const { id } = created;
       const view = toClusterView(cluster);
       const member = view.members.find(({ record }) => record.id === id);
       if (!member) throw new KeyspanError('CloudHsmServiceException', `HSM '${id}' was deleted.`);

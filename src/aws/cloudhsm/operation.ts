@@ -3,6 +3,7 @@ import type { ControlPlane } from '../../cluster/control-plane/control-plane.js'
 import type { ClusterView } from '../../cluster/records/api-description.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
 import { KeyspanError } from '../../core/errors.js';
+import type { ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import type { Fields, ParamsOf, ResultFields } from '../../protocol/aws/shapes.js';
 import { readToken } from '../codecs/pagination.js';
@@ -18,6 +19,7 @@ export interface CloudHsmParts extends AccessParts, SimulatedTime {
   readonly clusters: () => readonly ClusterView[];
   /** present with `--require-waits` */
   readonly waits?: RequiredWaits | undefined;
+  readonly faults?: Pick<ApplicationFaults, 'failsLater'> | undefined;
   readonly tags: ResourceTags;
   readonly control: ControlPlane;
   readonly backups: BackupRequests;

@@ -1,4 +1,5 @@
 import { isInjectedBefore, type ApplicationFaults } from '../../core/faults/application-faults.js';
+import { SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 import type { Codec, Exchange, Intercept } from './codec.js';
 import type { AwsAnswer } from './response.js';
 
@@ -12,9 +13,10 @@ export async function performWithFaults(
   { exchange, verified }: { readonly exchange: Exchange; readonly verified: object },
 ): Promise<AwsAnswer> {
   const { service, action } = codec.readAction(exchange) ?? {};
-  const { requestId, request } = exchange;
+  const { requestId, request, origin } = exchange;
   const kms = codec.readArguments?.(verified);
-  const call = { name: `${service}:${action}`, kms, requestId, socket: request.socket };
+  const isSetUp = origin.isSetUp === true || origin.userAgent === SET_UP_USER_AGENT;
+  const call = { name: `${service}:${action}`, kms, requestId, socket: request.socket, isSetUp };
   const { lists } = faults;
   const intercept: Intercept | undefined = lists && ((asked) => lists.answer(call, asked));
   let answer: AwsAnswer | undefined;

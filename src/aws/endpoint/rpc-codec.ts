@@ -70,7 +70,12 @@ export function rpcCodec(
       const service = findService(target);
       return service && { service: service.signingName, action };
     },
-    readArguments: ({ params, caller }) => ({ params, region: caller.region }),
+    readArguments: ({ params, caller: { region, principal, credentials } }) => ({
+      params,
+      region,
+      account: principal.account,
+      accessKeyId: credentials?.accessKeyId,
+    }),
     toPublicError: publicError,
     encodeError(error, received) {
       // for Keyspan's own clients it is a typing error, but AWS may have added the action

@@ -87,6 +87,8 @@ export class Connections implements AsyncDisposable {
   readonly #closing = new AbortController();
   /** key stores that another daemon has connected, and that this one has yet to open */
   readonly #unopened = new Map<string, StoredKeyStore>();
+  /** the key stores whose next attempt gets an injected fault */
+  readonly #failing = new Set<string>();
 
   constructor(options: ConnectionsOptions) {
     this.#options = options;
@@ -206,9 +208,14 @@ export class Connections implements AsyncDisposable {
     return secrets.map((sealed) => this.#options.sealer.open(sealed, path));
   }
 
-  /** Connects a store in the background. */
-  begin(name: KeyStoreName): void {
+  /**
+   * Connects a store in the background.
+   * @param options whether an injected fault fails the attempt
+   */
+  begin(name: KeyStoreName, { fails }: { readonly fails?: boolean | undefined } = {}): void {
     const { id } = name;
+    if (fails) this.#failing.add(id);
+    else this.#failing.delete(id);
     const work = this.#queue
       .run(id, () => this.#connect(name))
       .catch((error: unknown) => {
@@ -296,6 +303,8 @@ export class Connections implements AsyncDisposable {
 
   async #openVault(attempt: Attempt): Promise<Vault> {
     const { store } = attempt;
+    if (this.#failing.delete(store.id))
+      throw new ConnectionFailure('INTERNAL_ERROR', 'a fault was injected into the connection');
     const known = this.decryptSecrets(store);
     const replace: KeyStoreSecrets['replace'] = async (secret) => {
       const sealed = this.seal(secret, store);

@@ -25,12 +25,12 @@ const collect = (name: string, earlier: readonly string[] = []): string[] => [..
 
 const RARE_OPTIONS = [
   'duration',
-  'each-call',
+  'max-runs',
+  'exhaustive',
+  'severe',
   'call',
   'place',
   'must-recover',
-  'junit',
-  'baseline',
   'timeout',
   'probes',
   'recover-within',
@@ -47,11 +47,11 @@ function createPlaceOptions(): Record<'call' | 'exhaustive' | 'place', Option> {
   ).argParser(collect);
   const exhaustive = new Option(
     '--exhaustive',
-    'inject each failure at every place: each call, with each key, in each process',
+    'make one run for each place, however many: each call, with each key, in each process',
   );
   const place = new Option(
     '--place <name>',
-    'inject failures only at this place, as a row of --exhaustive names it; repeatable',
+    'inject failures only at this place, as a row names it; repeatable',
   ).argParser(collect);
   return { call, exhaustive, place };
 }
@@ -73,13 +73,17 @@ export function define(program: Command): void {
       parseTimeout,
     )
     .addOption(programOption("inject failures only into this program's calls"))
-    .option('--each-call', 'inject failures into each kind of call, not only the most frequent one')
-    .addOption(call.conflicts('eachCall'))
-    .addOption(exhaustive.conflicts('eachCall'))
-    .addOption(place.conflicts(['eachCall', 'call', 'exhaustive']))
+    .addOption(call)
+    .addOption(exhaustive.conflicts('maxRuns'))
+    .addOption(place.conflicts(['call', 'exhaustive']))
+    .option(
+      '--max-runs <n>',
+      'make at most this many runs with a failure; 60 by default',
+      integer(1, 1_000_000),
+    )
     .option(
       '--strict',
-      'also fail if a run\'s result is "UNFINISHED", "inconclusive" or "not reached"',
+      'also fail if a run is "inconclusive" or "not reached", or if the result is partial',
     )
     .option(
       '--probe <command>',
@@ -100,7 +104,10 @@ export function define(program: Command): void {
       'the time limit of each probe; 10 by default',
       parseTimeout,
     )
-    .option('--must-recover', 'also fail if the program never recovered from a failure')
+    .option(
+      '--must-recover',
+      'the command sends requests to a server, which may lose some but must recover',
+    )
     .option('--all', 'on a terminal, also list the runs that passed')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
@@ -116,7 +123,7 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
     report,
     junit,
     timeout,
-    eachCall,
+    maxRuns,
     call: calls,
     exhaustive,
     place: places,
@@ -127,7 +134,7 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const { mustRecover, severe, duration, all, program: programs, ...more } = others;
   const { probe, probes, recoverWithin, probeTimeout, expectErrors, ...rest } = more;
   const probing = { probe, probes, recoverWithin, probeTimeout };
-  const rows = { only, eachCall, calls, exhaustive, places, severe, duration, programs, timeout };
+  const rows = { only, maxRuns, calls, exhaustive, places, severe, duration, programs, timeout };
   const output = { all, report, junit };
   const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
   const { runDrill } = await import('../../verdicts/drill/drill.js');

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill.js';
+import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { integer } from '../../terminal/option-values.js';
 
 export const parseTimeout = integer(1, 86_400);

@@ -21,6 +21,7 @@ A fault fires once, unless you give --times:
   keyspan fault add --action 'kms:*' --delay 2s --times 1000
   keyspan fault add --action kms:Decrypt --error ThrottlingException --times 5
   keyspan fault add --call C_Sign --error CKR_DEVICE_ERROR --nth 3
+  keyspan fault add --action cloudhsm:CreateHsm --error DEGRADED
   keyspan fault clear`;
 
 function parseDelay(text: string): number {

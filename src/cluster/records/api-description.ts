@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { FAILED_CREATION } from '../../core/faults/failed-states.js';
 import type { HsmState } from '../../protocol/keyspan/operator.js';
 import type {
   CloudHsmCertificates,
@@ -27,6 +28,8 @@ export interface MemberView {
   readonly isLeaving: boolean;
   /** whether the HSM has never been active */
   readonly isNew: boolean;
+  /** see `Member` */
+  readonly hasFailedCreation?: boolean;
 }
 
 /**
@@ -48,10 +51,12 @@ export function describeCluster(
   const state = shownState(record, nowMs);
   const message = getStateMessage(state);
   const isRolledBack = record.formerHsmType === null && state !== 'ROLLBACK_IN_PROGRESS';
+  const hasOnlyFailedHsms = members.length > 0 && members.every((hsm) => hsm.hasFailedCreation);
+  const lacksCsr = hasOnlyFailedHsms && record.certificate === null;
   return {
     BackupPolicy: 'DEFAULT',
     BackupRetentionPolicy: { Type: 'DAYS', Value: String(record.retentionDays) },
-    Certificates: describeCertificates(record, state),
+    Certificates: lacksCsr ? {} : describeCertificates(record, state),
     ClusterId: record.id,
     ...(record.createdMs !== null && { CreateTimestamp: record.createdMs / 1_000 }),
     Hsms: members.map((member) => describeHsm(record, member, nowMs)),
@@ -96,7 +101,8 @@ export function describeHsm(
 
 function getHsmStateMessage(member: MemberView, state: CloudHsmHsm['State']): string | undefined {
   const { removalRefusal: why } = member.record;
-  if (state === 'DEGRADED') return `The HSM is ${member.state}.`;
+  if (state === 'DEGRADED')
+    return member.hasFailedCreation ? FAILED_CREATION : `The HSM is ${member.state}.`;
   if (state === 'ACTIVE') return why ? `The HSM was not deleted. ${why}` : 'HSM created.';
   return state === 'DELETE_IN_PROGRESS' && why
     ? `The HSM cannot be deleted yet. ${why}`
@@ -108,12 +114,12 @@ function getHsmStateMessage(member: MemberView, state: CloudHsmHsm['State']): st
  */
 function computeHsmState(
   cluster: ClusterRecord,
-  { record, state, isLeaving, isNew }: MemberView,
+  { record, state, isLeaving, isNew, hasFailedCreation }: MemberView,
   nowMs: number,
 ): NonNullable<CloudHsmHsm['State']> {
   if (isLeaving || record.leaveMs !== null) return 'DELETE_IN_PROGRESS';
   if (isBeingCreated(cluster, record, nowMs)) return 'CREATE_IN_PROGRESS';
-  if (state === 'ACTIVE') return 'ACTIVE';
+  if (state === 'ACTIVE') return hasFailedCreation ? 'DEGRADED' : 'ACTIVE';
   // an HSM that has joined but has never been active is still being created
   return record.joined && !isNew ? 'DEGRADED' : 'CREATE_IN_PROGRESS';
 }

@@ -32,6 +32,8 @@ export class Member {
   isLeaving = false;
   /** whether the HSM has joined but has never been active */
   isNew = false;
+  /** whether an injected fault has let its creation fail, so that AWS's API calls it DEGRADED */
+  hasFailedCreation = false;
   /** whether the HSM was started with the daemon, and has neither been active nor failed since */
   isStartingWithDaemon = false;
   /** the number of keys copied to the HSM while joining and during repairs */

@@ -1,7 +1,6 @@
 // Faults that an application sees, as the endpoints and KMS know them (src/operator/faults).
 import { KeyspanError, type ErrorCode } from '../errors.js';
 import { withKind } from '../errors/detail.js';
-import type { CountingDrill } from './counting-drill.js';
 import type { FaultRule, Listed } from './fault-rules.js';
 
 /** The target of these faults, where others have an HSM's id. */
@@ -9,7 +8,7 @@ export const APPLICATION = 'application';
 
 export type ApplicationAction =
   | { readonly do: 'delay'; readonly ms: number }
-  /** `code`: a PKCS #11 return value, or the error code of an AWS service */
+  /** `code`: a PKCS #11 return value, an AWS error code, or a state of failed-states.ts */
   | { readonly do: 'error'; readonly code: string }
   /** an AWS request loses its connection, and a PKCS #11 call gets no reply */
   | { readonly do: 'drop' };
@@ -33,10 +32,13 @@ export interface ClientSocket {
   readonly readable?: boolean;
 }
 
-/** A request to KMS, before it has been validated. */
+/** A request to KMS or CloudHSM, before it has been validated. */
 export interface KmsArguments {
   readonly params: unknown;
   readonly region: string;
+  /** the caller's */
+  readonly account: string;
+  readonly accessKeyId?: string | undefined;
 }
 
 export interface KmsKeyName {
@@ -49,7 +51,28 @@ export interface KmsKeyName {
 /** Names a key without an alias, by its id. */
 export type NameUnaliased = (id: string) => KmsKeyName | undefined;
 
-export interface KmsKeyNames {
+/** The properties of a key or an alias that requests can change, such as `state` and `policy`. */
+export type ResourceState = Readonly<Record<string, string>>;
+
+/** A key or an alias. */
+export interface KmsResource {
+  readonly arn: string;
+  /** for a report */
+  readonly name: string;
+  /** the store's revision at its last change */
+  readonly revision: number;
+  /** Reads its present state. An alias names its key by `nameTarget`. */
+  read(nameTarget: (key: KmsResource) => string): ResourceState;
+  /** Whether it is gone or on its way out, or has lost its material. */
+  isDeleted(): boolean;
+}
+
+/** What a drill reads of KMS's records. */
+export interface KmsResources {
+  /** the store's */
+  readonly revision: number;
+  /** Finds the existing keys and the alias that a request names, and that alias's key. */
+  findResources(request: KmsArguments): { keys: KmsResource[]; alias?: KmsResource | undefined };
   /** Finds the key that a request is about, without authorizing the request. */
   nameKey(request: KmsArguments, nameUnaliased: NameUnaliased): KmsKeyName | undefined;
 }
@@ -80,6 +103,8 @@ export interface ApplicationCall {
   readonly isShared?: boolean;
   /** whether it only asks for the length of its output */
   readonly isLengthQuery?: boolean;
+  /** whether one of Keyspan's set-up commands or a hook has made it */
+  readonly isSetUp?: boolean | undefined;
   /** whether the JCE provider has made it */
   readonly isJce?: boolean;
   /** finds the HSM on which its session depends most */
@@ -88,6 +113,8 @@ export interface ApplicationCall {
   readonly nameError?: (error: unknown) => string;
   /** set by `perform` if it injects a fault: what it does, and which fault that is */
   fault?: string;
+  /** set by `failsLater`: the state in which its slow operation will end */
+  failedState?: string;
 }
 
 export type NewResource = 'key' | 'alias' | 'replica' | 'grant';
@@ -118,6 +145,16 @@ export interface ListConditions {
   answer(call: ApplicationCall, request: ListRequest): Promise<object>;
 }
 
+/** A drill's run, as the PKCS #11 endpoints see it. */
+export interface RunningDrill {
+  /** whether its failure has been injected */
+  readonly hasFired: boolean;
+  /** Is told of a watched program while it waits, because its records may arrive after its end. */
+  noteProgram(call: ApplicationCall): void;
+  /** Counts a call that a watched program has made without asking. */
+  noteUnasked(call: ApplicationCall, error: string | undefined): void;
+}
+
 export interface ApplicationFaults {
   /** whether any call may get a fault. Endpoints skip `perform` unless it may */
   readonly isArmed: boolean;
@@ -127,10 +164,12 @@ export interface ApplicationFaults {
   readonly needsEveryCall: boolean;
   /** Whether `perform` must see the calls with this name. */
   concerns(name: string): boolean;
-  /** called when `needsEveryCall` may have become true */
+  /** Whether such a call may get a fault now, so that a watched program must ask before it. */
+  mayFail(name: string): boolean;
+  /** called when `needsEveryCall` or `mayFail` may have become true */
   readonly onArmed: (() => void)[];
   /** present during a drill */
-  readonly drill: CountingDrill<ApplicationCall> | undefined;
+  readonly drill: RunningDrill | undefined;
   readonly keys: KeyConditions | undefined;
   readonly lists: ListConditions | undefined;
   /**
@@ -138,6 +177,8 @@ export interface ApplicationFaults {
    * @throws InjectedError, DroppedResponse, or the error of `work`
    */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T>;
+  /** Whether a fault wants the slow operation that this request begins to end in failure. */
+  failsLater(requestId: string): boolean;
   /**
    * Runs a call that S3 makes to KMS. Only a drill can fail it.
    * @throws KeyspanError

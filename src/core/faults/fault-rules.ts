@@ -87,6 +87,13 @@ export class FaultRules<Action = FaultAction> {
     return this.#armed.some(({ rule }) => test(rule));
   }
 
+  /** Whether `takeRule` would return a rule for this operation. */
+  isDue(operation: string): boolean {
+    return this.#armed.some(
+      ({ rule, seen }) => matches(rule.operation, operation) && seen + 1 >= rule.nth,
+    );
+  }
+
   /** Removes the rules of one test, or else all. */
   clear(test?: number): void {
     this.#armed = this.#armed.filter(({ rule }) => outlives(rule, test));

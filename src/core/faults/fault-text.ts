@@ -1,4 +1,5 @@
 import type { ApplicationAction } from './application-faults.js';
+import { findInjectedState } from './failed-states.js';
 import type { FaultAction, FaultRule } from './fault-rules.js';
 
 /** Says what a fault will do, as the rest of a sentence that begins with "It". */
@@ -10,7 +11,9 @@ export function describeFault(
   const first = nth === 1 && !seen ? 'the next call' : `call number ${nth}`;
   const start = `${times === 1 ? 'at' : 'from'} ${first}`;
   const moment = when === 'after' ? ', after the work is done' : '';
-  return `fires ${count}, ${start}, and ${describeAction(action)}${moment}`;
+  const state = findInjectedState(rule.operation, action);
+  const effect = state === undefined ? describeAction(action) : `lets its work end as ${state}`;
+  return `fires ${count}, ${start}, and ${effect}${moment}`;
 }
 
 function describeAction(action: FaultAction | ApplicationAction): string {

@@ -141,6 +141,16 @@ export const HSM_LIMITS = {
   drill_call_names_max: 1_024,
   /** how many combinations of a call, a key and a process one run tells apart */
   drill_sites_max: 5_000,
+  /** how many runs with a failure a drill makes, unless --max-runs or --exhaustive is given */
+  drill_runs_max: 60,
+  /** at how many places one run gets its failure */
+  drill_run_places_max: 200,
+  /** how much longer a run may take for each place after its first */
+  drill_place_grace_ms: 5_000,
+  /** how often the normal run is made at most, to find what differs from run to run */
+  drill_normal_runs_max: 3,
+  /** how many states of one key or alias a run remembers */
+  drill_resource_states_max: 64,
   /** more keys or processes with similar names than this count as a few places */
   drill_similar_sites_max: 10,
   /** the same for those of one call, whatever their names */

@@ -155,10 +155,6 @@ export const PKCS11_LIMITS = {
   watch_order_turns: 2,
   /** a record's data counts as at most this long */
   watch_data_max_bytes: 1 << 30,
-  /** until a drilled program recovers, it asks for this many calls of each name */
-  watch_first_samples: 64,
-  /** after those, it asks for one in this many */
-  watch_sample_period: 4_096,
   /** handles of one program that failures have ended, and that its library may still accept */
   watch_hidden_objects_max: 4_096,
   p11_options_max_bytes: 4_096,

@@ -54,7 +54,7 @@ export function createCloudHsmService(options: AwsOptions): AwsService {
     const tags = new ResourceTags(store);
     const identities = callers.directory;
     const parts = { clusters, control, backups, simulated, steady, rewound, tags, identities };
-    return cloudHsmService({ ...parts, waits: options.waits, events, log });
+    return cloudHsmService({ ...parts, waits: options.waits, faults: options.faults, events, log });
   };
   return {
     target: 'BaldrApiService',

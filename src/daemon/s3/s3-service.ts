@@ -169,9 +169,8 @@ export class S3Service implements AsyncDisposable {
       sealer,
       kms: (action, params, caller, call) => {
         const work = () => kms.perform(action, params, 'cbor', caller, call, 's3');
-        return faults
-          ? faults.performForS3(action, { params, region: caller.region }, work)
-          : work();
+        const request = { params, region: caller.region, account: caller.principal.account };
+        return faults ? faults.performForS3(action, request, work) : work();
       },
       explainKms: (question, caller) => kms.explain(question, caller),
       hasKmsMaterial: hasStoredMaterial,

@@ -10,12 +10,13 @@ import {
   type ApplicationRule,
   type KeyConditions,
   type KmsArguments,
-  type KmsKeyNames,
+  type KmsResources,
   type ListConditions,
+  type RunningDrill,
 } from '../../core/faults/application-faults.js';
 import { pause } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import type { CountingDrill } from '../../core/faults/counting-drill.js';
+import { findFailedState, findInjectedState } from '../../core/faults/failed-states.js';
 import { FaultRules } from '../../core/faults/fault-rules.js';
 import { formatInjection } from '../../core/faults/fault-text.js';
 import { LIMITS } from '../../core/limits.js';
@@ -38,9 +39,11 @@ export interface DrillStep {
 }
 
 /** One run of a drill (src/verdicts/recorder/drills/drill-run.ts). */
-export interface Drill extends CountingDrill<ApplicationCall>, ListConditions {
+export interface Drill extends RunningDrill, ListConditions {
   readonly keys: KeyConditions;
-  begin(call: ApplicationCall): DrillStep;
+  mayFail(name: string): boolean;
+  /** @param options whether a fault of the command's own is about to hit the call */
+  begin(call: ApplicationCall, options?: { readonly hasOwnFault: boolean }): DrillStep;
   /** the newest of those in progress */
   findS3Request(): ApplicationCall | undefined;
 }
@@ -50,10 +53,12 @@ export class CallFaults implements ApplicationFaults {
   readonly onArmed: (() => void)[] = [];
   readonly isForTests: boolean;
   /** set once KMS has started */
-  kmsKeys: KmsKeyNames | undefined;
+  kmsResources: KmsResources | undefined;
   #drill: Drill | undefined;
   readonly #options: CallFaultsOptions;
   readonly #rules = new FaultRules<ApplicationAction>();
+  /** the requests in progress whose slow operations are to fail, by their ids */
+  readonly #failingLater = new Map<string, ApplicationCall>();
 
   constructor(options: CallFaultsOptions) {
     this.#options = options;
@@ -79,7 +84,11 @@ export class CallFaults implements ApplicationFaults {
   }
 
   concerns(name: string): boolean {
-    return this.drill !== undefined || this.#rules.some(({ operation }) => operation === name);
+    return this.drill !== undefined || this.mayFail(name);
+  }
+
+  mayFail(name: string): boolean {
+    return this.drill?.mayFail(name) || this.#rules.some(({ operation }) => operation === name);
   }
 
   get keys(): KeyConditions | undefined {
@@ -124,10 +133,20 @@ export class CallFaults implements ApplicationFaults {
 
   /** Not async, because a call without a fault must keep its place among the others. */
   perform<T>(call: ApplicationCall, work: () => T | Promise<T>): T | Promise<T> {
-    const step = this.drill?.begin(call);
+    const step = this.drill?.begin(call, { hasOwnFault: this.#rules.isDue(call.name) });
+    // its failure may have ended here, or may now hit other calls too
+    if (step?.injection) this.#announce();
     const injection = step?.injection ?? this.#take(call);
     const run = injection ? () => this.#inject(call, injection, work) : work;
     return step ? step.observe(run) : run();
+  }
+
+  failsLater(requestId: string): boolean {
+    const call = this.#failingLater.get(requestId);
+    const state = call && findFailedState(call.name);
+    if (!call || state === undefined) return false;
+    call.failedState = state;
+    return true;
   }
 
   async performForS3<T>(action: string, kms: KmsArguments, work: () => Promise<T>): Promise<T> {
@@ -153,10 +172,21 @@ export class CallFaults implements ApplicationFaults {
 
   #inject<T>(call: ApplicationCall, injection: Injection, work: () => T | Promise<T>): Promise<T> {
     const { origin } = injection;
-    const effect = describeEffect(injection);
+    const state = findInjectedState(call.name, injection.action);
+    const effect = state === undefined ? describeEffect(injection) : `ends as ${state}`;
     call.fault = formatInjection(origin, effect);
     const { name: action, requestId } = call;
     this.#options.events.faultEvent({ action, origin, effect, requestId });
-    return inject(injection, work);
+    return state === undefined ? inject(injection, work) : this.#failLater(call, work);
+  }
+
+  async #failLater<T>(call: ApplicationCall, work: () => T | Promise<T>): Promise<T> {
+    const { requestId = '' } = call;
+    this.#failingLater.set(requestId, call);
+    try {
+      return await work();
+    } finally {
+      this.#failingLater.delete(requestId);
+    }
   }
 }

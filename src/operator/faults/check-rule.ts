@@ -1,5 +1,6 @@
 import { isPkcs11Call, type ApplicationRule } from '../../core/faults/application-faults.js';
 import { ERRORS, isInternal, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { findFailedState } from '../../core/faults/failed-states.js';
 import { CKR } from '../../core/pkcs11.js';
 import { findSimilarName } from '../../core/text/similar-name.js';
 import { findApiByName } from '../../aws/endpoint/query-dialects.js';
@@ -104,7 +105,13 @@ export async function checkRule(
   }
   const { operations, errors } = await load();
   if (name !== '*') requireKnown(name, operations, `an action of ${service}`);
-  requireKnown(error, errors, `an error code of ${service}`);
+  const state = findFailedState(operation);
+  if (state === undefined || error !== state) {
+    const known = state === undefined ? errors : [...errors, state];
+    return requireKnown(error, known, `an error code of ${service}`);
+  }
+  if (when === 'after') refuse(`${state} always comes after the response. Omit --when.`);
+  if (isFollower) refuse(`With etcd, the leader does this work, so it cannot end as ${state}.`);
 }
 
 function requireKnown(given: string | undefined, known: readonly string[], what: string): void {

@@ -1,11 +1,10 @@
 // The generated constants and tables of the module in SoftHSM2's place.
-import { TALLY } from '../../core/faults/counting-drill.js';
 import { UNSCALED_LIMITS as LIMITS } from '../../core/limits.js';
 import { callNamed, MANAGEMENT, P11_CALLS, type P11CallName } from '../../protocol/p11/calls.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import * as watch from '../../protocol/p11/watch.js';
 
-const { WATCH, MESSAGE, RECORD, LOSES, ROLE, DIRECTORY } = watch;
+const { WATCH, MESSAGE, RECORD, LOSES, DIRECTORY } = watch;
 
 export const WATCH_CONSTANTS: Readonly<Record<string, string | number>> = {
   WATCH_VERSION: watch.WATCH_VERSION,
@@ -13,17 +12,12 @@ export const WATCH_CONSTANTS: Readonly<Record<string, string | number>> = {
   WATCH_SECRET_FILE: JSON.stringify(watch.WATCH_SECRET_FILE),
   WATCH_ASKED_WORDS: watch.WATCH_ASKED_WORDS,
   WATCH_CALL_IDS: watch.WATCH_CALL_IDS,
-  WATCH_TALLIES: Object.keys(TALLY).length,
-  WATCH_FIRST_SAMPLES: LIMITS.watch_first_samples,
-  WATCH_SAMPLE_PERIOD: LIMITS.watch_sample_period,
-  ROLE_TALLY_SHIFT: watch.ROLE_TALLY_SHIFT,
   WATCH_WAIT_MS: LIMITS.watch_wait_ms,
   WATCH_HIDDEN_MAX: LIMITS.watch_hidden_objects_max,
   WATCHED_ATTRIBUTES: watch.WATCHED_ATTRIBUTES.join(', '),
   ...Object.fromEntries(
-    Object.entries({ WATCH, MESSAGE, RECORD, LOSES, ROLE, TALLY, DIRECTORY }).flatMap(
-      ([prefix, constants]) =>
-        Object.entries(constants).map(([name, value]) => [`${prefix}_${name}`, value]),
+    Object.entries({ WATCH, MESSAGE, RECORD, LOSES, DIRECTORY }).flatMap(([prefix, constants]) =>
+      Object.entries(constants).map(([name, value]) => [`${prefix}_${name}`, value]),
     ),
   ),
 };

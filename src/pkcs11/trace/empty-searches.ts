@@ -1,7 +1,7 @@
 // A search that finds nothing succeeds, and the program fails later with an error of its own.
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
-import { PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
+import { PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
 import type { TracedCall, TraceFields } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { describeProgram } from '../../protocol/p11/frames.js';

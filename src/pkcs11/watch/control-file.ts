@@ -1,11 +1,8 @@
 import { closeSync, fchmodSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
-import { TALLY } from '../../core/faults/counting-drill.js';
-import { CONTROL, WATCH_ASKED_WORDS, WATCH_CALL_IDS } from '../../protocol/p11/watch.js';
+import { CONTROL, CONTROL_BYTES, WATCH_ASKED_WORDS } from '../../protocol/p11/watch.js';
 
 const NUMBER_BYTES = Uint32Array.BYTES_PER_ELEMENT;
-export const TALLIES_PER_CALL = Object.keys(TALLY).length;
-const TALLIES = WATCH_CALL_IDS * TALLIES_PER_CALL;
-const NUMBERS = CONTROL.tallies + TALLIES;
+const NUMBERS = CONTROL_BYTES / NUMBER_BYTES;
 
 function createFile(path: string, numbers: Uint32Array): number {
   const file = openSync(path, 'wx+');
@@ -70,15 +67,6 @@ export class ControlFile implements Disposable {
     this.#write('beat', ++this.#beat);
   }
 
-  /** Makes programs ask for the call with this id, once they have made it `allowance` times. */
-  setDue(id: number, allowance: number): void {
-    this.#write('due', id, allowance);
-  }
-
-  readTallies(): Uint32Array {
-    return this.#readMany('tallies', TALLIES);
-  }
-
   /** Makes every program ask before its next call. */
   advanceEpoch(): void {
     this.#write('epoch', ++this.#epoch);
@@ -92,13 +80,9 @@ export class ControlFile implements Disposable {
   }
 
   #read(field: keyof typeof CONTROL): number {
-    return this.#readMany(field, 1)[0] ?? 0;
-  }
-
-  #readMany(field: keyof typeof CONTROL, count: number): Uint32Array {
-    const numbers = new Uint32Array(count);
-    readSync(this.#file, numbers, 0, numbers.byteLength, CONTROL[field] * NUMBER_BYTES);
-    return numbers;
+    const number = new Uint32Array(1);
+    readSync(this.#file, number, 0, NUMBER_BYTES, CONTROL[field] * NUMBER_BYTES);
+    return number[0] ?? 0;
   }
 
   #write(field: keyof typeof CONTROL, ...values: number[]): void {

@@ -9,7 +9,7 @@ import { CKR } from '../../core/pkcs11.js';
 import { describeTimeout } from '../../core/limits/timeouts.js';
 import type { P11Call } from '../../protocol/p11/calls.js';
 import { hasResults } from '../../protocol/p11/watch-records.js';
-import { LOSES, ROLE, ROLE_TALLY_SHIFT } from '../../protocol/p11/watch.js';
+import { LOSES } from '../../protocol/p11/watch.js';
 import type { ObservedApplication } from '../observed-application.js';
 import { fail, P11Failure, returnValue } from '../server/failure.js';
 import { findLosses, isExempt, nameError, toFailure } from '../server/injected-errors.js';
@@ -70,6 +70,7 @@ export class Question {
     this.#asked = asked;
     this.#asker = asker;
     this.#call = describeAsked(asked, asker);
+    asker.faults?.drill?.noteProgram(this.#call);
     this.#startWaiting();
     void this.#decide();
   }
@@ -144,20 +145,6 @@ export class Question {
     if (!this.#timer) return;
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#asker.answer(
-      rv,
-      losses | (this.#asker.hsm.takeLoss() ? LOSES.OBJECTS : 0) | this.#findRole(),
-    );
-  }
-
-  #findRole(): number {
-    // the drill does not see these calls, and they must not make it count their program as seen
-    if (isExempt(this.#asked.known.name)) return 0;
-    const counting = this.#asker.faults?.drill?.findCounting(this.#call);
-    if (!counting) return 0;
-    const { tally, isSampled, reportsErrors } = counting;
-    if (tally === undefined) return ROLE.FREE;
-    const flags = (isSampled ? ROLE.SAMPLED : 0) | (reportsErrors ? ROLE.REPORTS_ERRORS : 0);
-    return ROLE.FREE | ROLE.COUNTS | flags | (tally << ROLE_TALLY_SHIFT);
+    this.#asker.answer(rv, losses | (this.#asker.hsm.takeLoss() ? LOSES.OBJECTS : 0));
   }
 }

@@ -9,10 +9,11 @@ import { CKR, ckrName, CKU } from '../../core/pkcs11.js';
 import type { WatchedLibrary } from '../../core/pkcs11-libraries/watched-library.js';
 import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import { readAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
-import { MANAGEMENT, type P11CallName } from '../../protocol/p11/calls.js';
+import { callNamed, MANAGEMENT, type P11CallName } from '../../protocol/p11/calls.js';
 import { readText, type P11Request } from '../../protocol/p11/codec.js';
 import { describeProgram, type P11Frame, type Program } from '../../protocol/p11/frames.js';
 import {
+  hasResults,
   readCall,
   readRecord,
   readTokens,
@@ -56,6 +57,9 @@ const FILE_ERRORS: ReadonlySet<number> = new Set([
   CKR.FUNCTION_FAILED,
   CKR.DEVICE_ERROR,
 ]);
+
+/** The calls whose first number is a slot. */
+const WITHOUT_SESSION = /^C_(?:Get(?:Slot|Token|Mechanism)|InitToken|OpenSession|CloseAll)/;
 
 const readAsked = (reader: P11Reader): AskedCall => ({
   known: readCall(reader),
@@ -116,8 +120,6 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
         return this.#parts.tracer.noteDirectory(this.#directory);
       case MESSAGE.BEFORE:
         return this.#ask(reader);
-      case MESSAGE.FAILED:
-        return this.#noteFailed(reader);
       case MESSAGE.AFTER: {
         const [number, rv] = [reader.u32(), reader.u64()];
         const question = this.#questions.get(String(number));
@@ -195,11 +197,16 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     this.#questions.set(String(number), new Question(asked, asker));
   }
 
-  #noteFailed(reader: P11Reader): void {
-    const [number, asked, rv] = [reader.u32(), readAsked(reader), reader.u64()];
+  /** A drill counts every call, but lets only those ask that it may fail. */
+  #countForDrill({ request: { call: name, args }, rv }: CallRecord): void {
+    const drill = this.#parts.faults?.drill;
+    if (!drill || name === undefined || isExempt(name)) return;
+    const known = callNamed(name);
+    const [first] = args;
+    const session = typeof first === 'number' && !WITHOUT_SESSION.test(name) ? first : 0;
+    const asked = { known, session, isLengthQuery: args.at(-1) === 'none' };
     const call = describeAsked(asked, { application: this, hsm: this.#hsm });
-    if (!isExempt(asked.known.name)) this.#parts.faults?.drill?.noteFailed(call, ckrName(rv));
-    this.#answer(number, CKR.OK, 0);
+    drill.noteUnasked(call, hasResults(known, rv) ? undefined : ckrName(rv));
   }
 
   #answer(...numbers: [question: number, rv: number, losses: number]): void {
@@ -212,6 +219,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     const { request, rv, values } = record;
     const question = record.question ? this.#questions.get(String(record.question)) : undefined;
     if (question) this.#questions.delete(String(record.question));
+    else this.#countForDrill(record);
     this.#record = record;
     this.life.records += 1;
     // SoftHSM2 tells a child that it is logged in already

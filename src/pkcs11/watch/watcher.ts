@@ -4,7 +4,6 @@ import { chmodSync, existsSync, writeFileSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { isPkcs11Call } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { ConnectedApplication } from '../../protocol/console/application-views.js';
@@ -22,7 +21,6 @@ import type { RecordSource } from '../trace/tracer.js';
 import { ControlFile } from './control-file.js';
 import { Lives } from './lives.js';
 import { nameForFaults } from './question.js';
-import { Tallies } from './tallies.js';
 import { WatchedProgram, type ProgramOptions } from './watched-program.js';
 
 export interface WatcherOptions extends ProgramOptions {
@@ -42,7 +40,6 @@ export class Watcher implements RecordSource, Disposable {
   readonly #options: WatcherOptions;
   #socket: string;
   readonly #control: ControlFile;
-  readonly #tallies: Tallies;
   readonly #hello: Buffer;
   readonly #server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket));
   /** resolves once the newest connection is being read */
@@ -67,7 +64,6 @@ export class Watcher implements RecordSource, Disposable {
     this.#hello = Buffer.concat([Buffer.alloc(4), Buffer.from(secret)]);
     this.#hello.writeUInt32BE(WATCH_VERSION);
     this.#control = new ControlFile(this.#controlPath);
-    this.#tallies = new Tallies(this.#control);
     this.#writeSecret();
   }
 
@@ -141,12 +137,9 @@ export class Watcher implements RecordSource, Disposable {
     const { tracer, faults, members, hasHsmFaults, library } = this.#options;
     const hsms = members();
     const isAway = hsms.length > 0 && hsms.every(({ channel }) => !channel);
-    this.#tallies.follow(faults?.drill);
-    // a program that a drill lets count its own calls would miss the command's own faults
-    const hasBoth = faults?.drill && faults.list().some(({ operation }) => isPkcs11Call(operation));
-    const mustAsk = hasHsmFaults() || isAway || hasBoth;
+    const mustAsk = hasHsmFaults() || isAway;
     const names = faults?.needsEveryCall ? (Object.keys(P11_CALLS) as P11CallName[]) : [];
-    const asked = names.filter((name) => faults?.concerns(nameForFaults(name)));
+    const asked = names.filter((name) => faults?.mayFail(nameForFaults(name)));
     this.#control.update(
       WATCH.RUNNING |
         (tracer.needsEveryRecord ? WATCH.EVERY_CALL : 0) |
@@ -183,7 +176,6 @@ export class Watcher implements RecordSource, Disposable {
   [Symbol.dispose](): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
-    this.#tallies.follow(undefined);
     this.#control[Symbol.dispose]();
     this.#server.close();
     for (const socket of [...this.#strangers, ...this.#programs.keys()]) socket.destroy();

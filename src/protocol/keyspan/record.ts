@@ -2,7 +2,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
 import { flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
-import { drillRequest, type DrillObservation } from './drill.js';
+import { drillRequest, type DrillObservation } from './drill/drill.js';
 import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
 import type { RequestReport } from './request-check.js';
 import {

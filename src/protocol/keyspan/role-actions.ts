@@ -35,7 +35,10 @@ export const ROLE_ACTIONS = {
     }>(),
   ),
   /** the root's key for the kits' own clients, while the key `test` acts as a role */
-  KitKey: action(object({}), returns<Record<'accessKeyId' | 'secretAccessKey', string>>()),
+  KitKey: action(
+    object({ account: optional(text({ max: 12 })) }),
+    returns<Record<'accessKeyId' | 'secretAccessKey', string>>(),
+  ),
   /** the latest failed AWS requests, oldest first; in a kept home only those for external keys */
   AwsRefusals: action(
     object({}),

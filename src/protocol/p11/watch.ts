@@ -17,11 +17,10 @@ export const CONTROL = {
   stalled: 5,
   asked: 6,
   greetings: 14,
-  due: 15,
-  allowance: 16,
-  tallies: 17,
 } as const;
-/** `tallies` has a row of `TALLY` counters for each call id below this. */
+/** The file fills a page. A module refuses one that is shorter than its own fields. */
+export const CONTROL_BYTES = 4_096;
+/** Each call's id is below this. */
 export const WATCH_CALL_IDS = 160;
 /** `asked` has this many, with a bit for each call that must ask. Calls may share a bit. */
 export const WATCH_ASKED_WORDS = 8;
@@ -35,7 +34,7 @@ export const WATCH = {
   ASK: 8,
   /** the watched library is not a build of SoftHSM2 */
   OTHER_LIBRARY: 16,
-  /** handles that an injected failure has ended stay invalid after a new login */
+  /** a program's first call asks, and handles that a failure has ended stay invalid */
   DRILL: 32,
 } as const;
 
@@ -50,8 +49,6 @@ export const MESSAGE = {
   AFTER: 7,
   /** the test that the next record belongs to */
   TEST: 8,
-  /** a call that did not ask has failed, in the process that a drill has hit */
-  FAILED: 9,
 } as const;
 
 /** How much of a call its record has. */
@@ -67,17 +64,6 @@ export const LOSES = {
   /** the session objects of all tokens */
   OBJECTS: 16,
 } as const;
-
-/** What an answer says about later calls in a drill. It shares a number with `LOSES`. */
-export const ROLE = {
-  /** it need not ask until the epoch changes */
-  FREE: 0x100,
-  /** it counts its calls in the `TALLY` at `ROLE_TALLY_SHIFT` */
-  COUNTS: 0x200,
-  SAMPLED: 0x400,
-  REPORTS_ERRORS: 0x800,
-} as const;
-export const ROLE_TALLY_SHIFT = 16;
 
 /** The public attributes that reasons and the check need of an object. */
 export const WATCHED_ATTRIBUTES: readonly number[] = [

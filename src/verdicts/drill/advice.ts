@@ -1,12 +1,12 @@
 // What a row of a drill tells the reader to do, and what it warns of.
-import { PKCS11_CREATIONS } from '../../protocol/keyspan/call-kinds.js';
-import type { AddingChange, FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
+import type { AddingChange, FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Verdict } from './verdict.js';
 import { countSuccesses } from './comparison.js';
-import { advisePaginator } from './unread-pages.js';
+import { advisePaginator } from './judge/unread-pages.js';
 
 /** The failures whose advice is about getting back to work, and not only about retrying. */
 const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
@@ -30,6 +30,17 @@ const LOOK_ELSEWHERE =
   "The program made up for the failed call, so look for the cause in the command's output. " +
   'Check that the command can run twice, because the drill does not reset its files.';
 
+const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> = {
+  'second grant': 'Give the grant a Name. KMS then returns the same grant for a repeated request.',
+  'deleted key': 'Delete a key only after every request that needs it has succeeded.',
+  'changed state':
+    'Do not take an unexpected error for an answer, such as "not found". Stop before the next ' +
+    'change, or undo the changes that depend on the failed request.',
+  'hidden error':
+    'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
+    "program cannot go on, print the error's code or message, or the state that it has found.",
+};
+
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
 interface Diagnosis extends Pick<Verdict, 'symptom'> {
@@ -39,7 +50,8 @@ interface Diagnosis extends Pick<Verdict, 'symptom'> {
 /** Leaves out what the program already does. */
 export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnosis {
   const { run } = runs;
-  const { recovery } = verdict;
+  const { recovery, violation } = verdict;
+  if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
   if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
   if (recovery?.shortfall && !recovery.lastingError) return { advice: KEEP_CALLING };
@@ -76,23 +88,30 @@ const describeRepetition = (call: string, effect: string): string =>
   `The command repeated ${call}, which may have ${effect}.`;
 
 /** Names each change that took effect more often than in the normal run. */
-export function warnOfRepeatedChanges(failure: PlannedFailure, runs: Runs): string[] {
-  return [...warnOfSecondObject(failure, runs), ...warnOfAddedResources(failure, runs)];
+export function warnOfRepeatedChanges(name: FailureName, runs: Runs): string[] {
+  const hit = name === 'response-lost' ? (runs.run.hitSites ?? []) : [];
+  const lost = [...new Set(hit.map(({ call }) => call))];
+  const ofObjects = lost.flatMap((call) => warnOfSecondObject(call, runs));
+  return [...ofObjects, ...warnOfAddedResources(lost, runs)];
 }
 
-function warnOfSecondObject({ name, call }: PlannedFailure, { run, normal }: Runs): string[] {
-  if (name !== 'response-lost' || !PKCS11_CREATIONS.test(call)) return [];
+function warnOfSecondObject(call: string, { run, normal }: Runs): string[] {
   const isRepeated = (run.calls[call] ?? 0) > (normal.calls[call] ?? 0);
-  if (!isRepeated) return [];
+  if (!PKCS11_CREATIONS.test(call) || !isRepeated) return [];
   const javaName = run.hasStruckJce ? nameForJava(call) : undefined;
   return [describeRepetition(javaName ?? call, SECOND_KEY)];
 }
 
-/** A program that starts its job again also repeats the changes before the failed call. */
-function warnOfAddedResources(failure: PlannedFailure, { run, normal }: Runs): string[] {
+/**
+ * A program that starts its job again also repeats the changes before the failed call.
+ * @param lost the calls whose responses were lost
+ */
+function warnOfAddedResources(lost: readonly string[], { run, normal }: Runs): string[] {
   if (!run.fired) return [];
   return (Object.keys(SECOND_EFFECTS) as AddingChange[]).flatMap((call) => {
-    const isLost = failure.name === 'response-lost' && failure.call === call;
+    const isLost = lost.includes(call);
+    // the verdict knows for certain whether a lost response has left a grant
+    if (isLost && call === 'kms:CreateGrant') return [];
     // a server gets more probes after a failure, and may rightly add something for each
     if (run.probes && !isLost) return [];
     const usual = normal.added?.[call] ?? 0;

@@ -13,7 +13,7 @@ import {
 import { readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
-import { warnOfMoreUnreadPages } from './unread-pages.js';
+import { hasMoreUnreadPages } from './judge/unread-pages.js';
 import { hasNotRecovered, SERVER_EXITED } from './verdict.js';
 
 const name = text({ max: 128 });
@@ -23,6 +23,7 @@ const reportRow = open({
   result: name,
   required: optional(flag),
   reason: optional(anything),
+  violation: optional(name),
   place: optional(text({ max: 4_096 })),
   hitAt: optional(text({ max: 4_096 })),
   injected: optional(open({ call: name, nth: optional(anything) })),
@@ -37,12 +38,8 @@ const reportFile = open({
   rows: list(reportRow, { max: 16 * LIMITS.drill_sites_max }),
 });
 
-export interface DrillBaseline {
-  /** Whether the same failure at the same call had failed in the same way. */
-  readonly accepts: (row: DrillRow) => boolean;
-  /** Adds a warning to an accepted row that has become worse. */
-  readonly addWarning: (row: DrillRow) => DrillRow;
-}
+/** Whether the same failure at the same place had failed in the same way. */
+export type IsAccepted = (row: DrillRow) => boolean;
 
 /**
  * Reads an earlier report.
@@ -51,27 +48,22 @@ export interface DrillBaseline {
 export function readDrillBaseline(
   path: string | undefined,
   { mustRecover, probe }: DrillPlan = {},
-): DrillBaseline {
-  if (path === undefined) return { accepts: () => false, addWarning: (row) => row };
+): IsAccepted {
+  if (path === undefined) return () => false;
   const { rows } = readReport(path, reportFile, 'drill');
   const demandsRecovery = Boolean(mustRecover ?? probe);
-  const accepts = (row: DrillRow): boolean =>
+  return (row) =>
     rows.some((saved) => {
       if (!isSameSite(saved, row)) return false;
       if (demandsRecovery && hasStoppedRecovering(saved, row)) return false;
-      return hasFailedAlike(saved, row);
+      return hasFailedAlike(saved, row) && !hasNewUnreadList(saved, row);
     });
-  return { accepts, addWarning: (row) => compareUnreadPages(row, rows) };
 }
 
-function compareUnreadPages(row: DrillRow, savedRows: readonly SavedRow[]): DrillRow {
-  const { injected, unreadPages: unread } = row;
-  const saved = savedRows.find((candidate) => isSameSite(candidate, row))?.unreadPages;
-  if (!row.accepted || !injected || !unread || !saved) return row;
+function hasNewUnreadList({ unreadPages: saved }: SavedRow, { unreadPages }: DrillRow): boolean {
+  if (!saved || !unreadPages) return false;
   const { first = 0, firstOfOne = 0, second = 0, later = 0 } = saved;
-  const accepted = { first, firstOfOne, second, later };
-  const warning = warnOfMoreUnreadPages(injected.call, { unread, accepted });
-  return warning === undefined ? row : { ...row, warning };
+  return hasMoreUnreadPages(unreadPages, { first, firstOfOne, second, later });
 }
 
 const isSameSite = (saved: SavedRow, row: DrillRow): boolean =>
@@ -79,13 +71,12 @@ const isSameSite = (saved: SavedRow, row: DrillRow): boolean =>
   saved.injected?.call === row.injected?.call &&
   isSamePlace(saved, row);
 
-function isSamePlace(saved: SavedRow, { place, hitPlace }: DrillRow): boolean {
+function isSamePlace(saved: SavedRow, { hitPlace }: DrillRow): boolean {
   if (!hitPlace) return true;
-  // a plain drill may not have seen the key and process, and then names only the call
-  if (saved.place !== undefined) return saved.place === hitPlace.name || hitPlace.isWholeCall;
-  if (place === undefined || hitPlace.isWholeCall) return true;
-  if (saved.hitAt !== undefined) return saved.hitAt === place;
-  // a report of 0.14.0 or earlier has only the number of the call
+  if (saved.place !== undefined) return saved.place === hitPlace.name;
+  // a plain drill of 0.15.0 wrote the place here, or only its call; earlier ones wrote neither
+  if (saved.hitAt === hitPlace.name) return true;
+  if (saved.hitAt?.includes(' in ')) return false;
   const nth = saved.injected?.nth;
   return typeof nth === 'number' && hitPlace.isOnlyPlaceAt(nth);
 }
@@ -95,7 +86,7 @@ const hasStoppedRecovering = (saved: SavedRow, row: DrillRow): boolean =>
 
 function hasFailedAlike(saved: SavedRow, row: DrillRow): boolean {
   if (!saved.required && !['failed', 'hung'].includes(saved.result)) return false;
-  if (saved.result !== row.result) return false;
+  if (saved.result !== row.result || saved.violation !== row.violation) return false;
   if (saved.run?.code !== row.run?.code) return false;
   return hasServerExited(saved) === (row.symptom === 'server exits');
 }

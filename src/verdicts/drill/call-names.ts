@@ -1,4 +1,4 @@
-import type { DrillObservation } from '../../protocol/keyspan/drill.js';
+import type { DrillObservation } from '../../protocol/keyspan/drill/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 
 /** Names a call as the application's author knows it. */

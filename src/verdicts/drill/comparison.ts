@@ -5,12 +5,12 @@ import {
   LOST_SESSION,
   nameInit,
   nameOperation,
-} from '../../protocol/keyspan/call-kinds.js';
+} from '../../protocol/keyspan/drill/call-kinds.js';
 import type {
   CallsAfterFailure,
   DrillObservation,
   ErrorSeries,
-} from '../../protocol/keyspan/drill.js';
+} from '../../protocol/keyspan/drill/drill.js';
 import { measureFinalPace, type FinalPace, type TimedRun } from './final-pace.js';
 
 export type ComparedRun = TimedRun &

@@ -1,4 +1,4 @@
-// `keyspan drill`: runs the command normally, and then once for each failure.
+// `keyspan drill`: runs the command normally, and then with each failure.
 import type { ExitStatus } from '../../installation/child.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, print } from '../../terminal/output.js';
@@ -9,6 +9,7 @@ import { addTextToJobSummary, clearReports, writeReport } from '../runner/report
 import { warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
 import { readDrillBaseline } from './baseline.js';
+import { listVaryingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import { findObstacle } from './obstacles.js';
 import { judgeDrill } from './outcome.js';
@@ -47,30 +48,32 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
 
 async function collectReport(drill: Drill): Promise<DrillReport> {
   const { runner } = drill;
-  const { accepts: isAccepted, addWarning } = readDrillBaseline(drill.baseline, drill);
+  const isAccepted = readDrillBaseline(drill.baseline, drill);
   showNormalRun();
   const normal = await runNormally(drill);
   if (runner.installation) await reportOnRole(normal, runner.installation);
   if (normal.code !== 0 || normal.loss) await runner.keepLogs('normal');
 
   const schedule = scheduleRuns(drill, normal);
-  const places = schedule.failures.map((failure) => failure.places);
+  const places = schedule.failures.map(({ failure }) => failure);
   const coverage = new Coverage(places, normal);
   const report = { ...startReport(drill, normal), ...coverage.report };
-  const obstacle = findObstacle(drill, normal, schedule.runs);
+  const obstacle = findObstacle(drill, normal, schedule);
   if (obstacle) return { ...report, stopped: obstacle };
 
-  if (drill.exhaustive) announceRuns(schedule.runs.length, normal.ms);
   const collector = new RowCollector(drill, normal, schedule, coverage);
+  if (drill.exhaustive) announceRuns(collector.plannedRuns, normal.ms);
   await collector.collect();
-  const { stopped } = collector;
+  const { stopped, isPartial } = collector;
   const interrupted = runner.signal.aborted;
   const isComplete = !stopped && !interrupted;
   const { rows, passed } = judgeDrill(collector.rows, {
     strict: drill.strict,
     isAccepted,
     isComplete,
+    isPartial,
   });
+  const varyingWork = listVaryingWork(collector.normals.all);
   return {
     ...report,
     ...schedule.untested,
@@ -79,7 +82,9 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     passed,
     stopped,
     ...(interrupted && { interrupted }),
-    rows: rows.map(addWarning),
+    ...(isPartial && { partial: true }),
+    ...(varyingWork.length > 0 && { varyingWork }),
+    rows,
   };
 }
 
@@ -96,7 +101,6 @@ function startReport(drill: Drill, normal: ObservedRun): Omit<DrillReport, keyof
     gaps,
     rows: [],
     notApplicable: [],
-    notHit: [],
   };
 }
 

@@ -1,24 +1,21 @@
 // The failures of a drill, and the calls that they hit (docs/guides/drill-your-program.md).
 import { LIMITS } from '../../core/limits.js';
-import type {
-  FailureName,
-  PlannedFailure,
-  DrillObservation,
-} from '../../protocol/keyspan/drill.js';
+import type { FailureName, DrillObservation } from '../../protocol/keyspan/drill/drill.js';
+import type { Site } from '../../protocol/keyspan/drill/drill-sites.js';
 import { nameForJava } from '../runner/java-names.js';
 import {
   ATTRIBUTE_READ,
+  AWS_CALLS,
   KMS_CHANGES,
   KMS_WORK,
   PKCS11_CHANGES,
   PKCS11_WORK,
   type Kind,
-} from '../../protocol/keyspan/call-kinds.js';
+} from '../../protocol/keyspan/drill/call-kinds.js';
 import type { ObservedRun } from './observed-run.js';
 import { takesDuration, type DrillPlan } from './plan.js';
 
 export type Normal = DrillObservation & Pick<ObservedRun, 'probes'>;
-type Target = Pick<PlannedFailure, 'call' | 'nth'>;
 
 interface Failure {
   readonly description: string;
@@ -30,37 +27,32 @@ interface Failure {
   readonly jceAdvice?: string;
   /** how long it lasts, if that is a fixed time */
   readonly ms?: number;
-  /**
-   * Lists the calls of the normal run that it can hit: for each interface, the best first.
-   * @param work the PKCS #11 calls that count as a program's work
-   */
-  readonly findTargets: (normal: Normal, work: readonly Kind[]) => readonly (readonly Target[])[];
+  /** Lists the calls of the normal run that it can hit, the most telling first. */
+  readonly listCalls: (normal: Normal) => readonly string[];
 }
+
+/** A watched program waits for the daemon at each such call until then. */
+const NTH_MAX = 250;
 
 /** A call is hit a quarter of the way in. For a server, that is counted from its first answer. */
 export const chooseNth = (calls: number, startUpCalls: number): number =>
-  startUpCalls + Math.ceil(Math.max(1, calls - startUpCalls) / 4);
+  startUpCalls + Math.min(NTH_MAX, Math.ceil(Math.max(1, calls - startUpCalls) / 4));
 
-/** Orders the calls by kind, and then by frequency. */
-function listTargets(
-  { calls, peakCalls = calls, probes }: Normal,
-  kinds: readonly Kind[],
-): Target[] {
-  const countEarly = (call: string): number => probes?.startUpCalls[call] ?? 0;
-  const made = Object.entries(calls)
-    .map(([call, count]) => [call, count - countEarly(call)] as const)
-    .filter(([, count]) => count > 0)
-    .sort(([a, m], [b, n]) => n - m || a.localeCompare(b));
-  const matching = new Set(kinds.flatMap((kind) => made.filter(([name]) => kind.test(name))));
-  return [...matching].map(([call]) => ({
-    call,
-    nth: chooseNth(peakCalls[call] ?? 1, countEarly(call)),
-  }));
+/** Orders the calls by kind and then by name, so that their order is the same on every machine. */
+function selectCalls({ calls }: Normal, kinds: readonly Kind[]): string[] {
+  const made = Object.keys(calls).sort();
+  return [...new Set(kinds.flatMap((kind) => made.filter((call) => kind.test(call))))];
 }
 
-const atPkcs11 = (normal: Normal, work: readonly Kind[]) => [listTargets(normal, work)];
-const atKms = (normal: Normal) => [listTargets(normal, KMS_WORK)];
-const atFirst = (call: string | undefined) => (call === undefined ? [] : [[{ call }]]);
+function atPkcs11(normal: Normal): string[] {
+  // the JCE provider reads attributes by itself, where its users cannot expect an error
+  const isRead = (call: string): boolean =>
+    call === ATTRIBUTE_READ && !normal.jceCalls.includes(call);
+  return selectCalls(normal, [...PKCS11_WORK, { test: isRead }]);
+}
+
+const atKms = (normal: Normal): string[] => selectCalls(normal, KMS_WORK);
+const atSites = (sites: readonly Site[]): string[] => [...new Set(sites.map(({ call }) => call))];
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
 
@@ -75,7 +67,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Session keys die with their HSM. Create them again and repeat the operation, or use ' +
       'token keys, which every HSM has.',
-    findTargets: atPkcs11,
+    listCalls: atPkcs11,
   },
   'hsm-hangs': {
     description: 'an HSM hangs',
@@ -83,7 +75,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Allow a call a few seconds. If it fails, create its session keys again and repeat the ' +
       'operation.',
-    findTargets: atPkcs11,
+    listCalls: atPkcs11,
   },
   'hsms-away': {
     description: `all HSMs are away for ${OUTAGE}`,
@@ -95,7 +87,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     jceAdvice:
       "After AWS's ProviderException, keep repeating the operation for several seconds, with " +
       'growing pauses. The provider reconnects by itself, but session keys must be created again.',
-    findTargets: atPkcs11,
+    listCalls: atPkcs11,
   },
   'session-lost': {
     description: 'the session is lost',
@@ -104,15 +96,15 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'Discard the session. Open a new one, log in if necessary, find the key again, and ' +
       'repeat the operation from its Init call.',
     jceAdvice: JCE_SESSION_KEYS,
-    findTargets: atPkcs11,
+    listCalls: atPkcs11,
   },
   'login-lost': {
     description: 'the login is lost',
     cause: 'A login can end whenever the client loses its connection to the HSMs.',
     advice: 'Call C_Login again, find the key again, and repeat the operation from its Init call.',
     jceAdvice: JCE_SESSION_KEYS,
-    findTargets: (normal, work) =>
-      normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal, work) : [],
+    listCalls: (normal) =>
+      normal.calls.C_Login || normal.calls.C_LoginUser ? atPkcs11(normal) : [],
   },
   'cloudhsm-throttles': {
     description: 'CloudHSM throttles',
@@ -122,7 +114,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     jceAdvice:
       'After an InternalException that says "could not queue the request", repeat the operation ' +
       'from its init method, with growing pauses.',
-    findTargets: atPkcs11,
+    listCalls: atPkcs11,
   },
   'kms-throttles': {
     description: 'KMS throttles',
@@ -130,13 +122,13 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       "All programs in an account and region share KMS's request quotas, so any of them can " +
       'be throttled.',
     advice: "Leave the SDK's retries on, with at least three attempts, or retry with backoff.",
-    findTargets: atKms,
+    listCalls: atKms,
   },
   'kms-internal-error': {
     description: 'KMS has an internal error',
     cause: 'KMS can fail any request with status 500, and expects its clients to retry.',
     advice: "Leave the SDK's retries on, or repeat a request that fails with status 500.",
-    findTargets: atKms,
+    listCalls: atKms,
   },
   'response-lost': {
     description: 'a response is lost',
@@ -144,10 +136,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'The change may have been made. Before repeating the call, look for its result, such ' +
       'as the new key. If the change is already there, go on as if the call had succeeded.',
-    findTargets: (normal) => [
-      listTargets(normal, PKCS11_CHANGES),
-      listTargets(normal, KMS_CHANGES),
-    ],
+    listCalls: (normal) => selectCalls(normal, [...PKCS11_CHANGES, ...KMS_CHANGES]),
   },
   'key-store-unavailable': {
     description: `a key store is away for ${OUTAGE}`,
@@ -156,7 +145,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'The SDKs do not retry KMSInvalidStateException. For a key in a custom key store, retry ' +
       'it for several seconds, with growing pauses.',
-    findTargets: ({ keyStoreUse }) => atFirst(keyStoreUse),
+    listCalls: ({ sites = [] }) => atSites(sites.filter(({ usesKeyStore }) => usesKeyStore)),
   },
   'not-yet-visible': {
     description: 'a new resource is not visible yet',
@@ -165,7 +154,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
       'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
       'GrantTokens.',
-    findTargets: ({ newResourceUse }) => atFirst(newResourceUse),
+    listCalls: ({ firstUses = [] }) => atSites(firstUses),
   },
   'kms-hangs': {
     description: 'KMS never answers a request',
@@ -174,7 +163,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'Give every request a time limit, and repeat one that reaches it. ' +
       "Go's SDK has no limit unless you pass a context with a deadline.",
-    findTargets: atKms,
+    listCalls: atKms,
   },
   'kms-away': {
     description: 'KMS is away for a long time',
@@ -183,7 +172,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       "When the SDK's retries are used up, fail only the current request. Keep running, do not " +
       'cache the error, and call KMS again for the next request.',
-    findTargets: atKms,
+    listCalls: atKms,
   },
   'library-stuck': {
     description: 'the library is stuck',
@@ -194,10 +183,7 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'If a new session fails too, call C_Finalize and C_Initialize. Then open a session, ' +
       'log in, find the key again, and repeat the operation.',
     // the JCE provider is CloudHSM's, which does not fail in this way
-    findTargets: (normal, work) =>
-      atPkcs11(normal, work).map((targets) =>
-        targets.filter(({ call }) => !normal.jceCalls.includes(call)),
-      ),
+    listCalls: (normal) => atPkcs11(normal).filter((call) => !normal.jceCalls.includes(call)),
   },
   'short-pages': {
     description: 'a list has short pages',
@@ -205,8 +191,33 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'A page may have fewer items than you asked for, and real accounts have longer lists than ' +
       'tests do. Only the marker says whether a list has ended.',
     advice: "Read every page with the SDK's paginator.",
-    // each list has code of its own, so each gets a run
-    findTargets: ({ lists = [] }) => lists.map((call) => [{ call }]),
+    listCalls: ({ lists = [] }) => lists.toSorted(),
+  },
+  'request-refused': {
+    description: 'a request is refused',
+    cause:
+      'Any request can get an error that no SDK retries, for example after someone has changed a ' +
+      'policy or the state of a key.',
+    advice:
+      'Catch only the errors that you expect, by their codes. For any other, repeat the request, ' +
+      'or exit with a code other than 0 and print the error.',
+    listCalls: (normal) => selectCalls(normal, AWS_CALLS),
+  },
+  'hsm-degraded': {
+    description: 'a new HSM is DEGRADED',
+    cause: 'The creation of an HSM can fail minutes after CreateHsm has succeeded.',
+    advice:
+      'While you wait for ACTIVE, also look for DEGRADED. Then delete that HSM and create ' +
+      'another, or exit with a code other than 0 and print the state.',
+    listCalls: (normal) => selectCalls(normal, [/^cloudhsm:CreateHsm$/]),
+  },
+  'connection-fails': {
+    description: "a key store's connection has FAILED",
+    cause: 'A connection can fail minutes after ConnectCustomKeyStore has succeeded.',
+    advice:
+      'While you wait for CONNECTED, also look for FAILED. Then disconnect the key store and ' +
+      'connect it again, or exit with a code other than 0 and print the state.',
+    listCalls: (normal) => selectCalls(normal, [/^kms:ConnectCustomKeyStore$/]),
   },
 };
 
@@ -218,30 +229,3 @@ export const isWantedCall = (call: string, wanted: readonly string[]): boolean =
 
 export const chooseDuration = (name: FailureName, { duration }: DrillPlan): number | undefined =>
   duration && takesDuration(name) ? duration * 1_000 : FAILURES[name].ms;
-
-/**
- * Lists the runs that a failure gets if the drill does not aim at places; none if it does not
- * apply to the command's calls.
- */
-export function planFailure(name: FailureName, normal: Normal, plan: DrillPlan): PlannedFailure[] {
-  const { eachCall, calls: wanted } = plan;
-  const select = (targets: readonly Target[]): readonly Target[] => {
-    if (wanted !== undefined) return targets.filter(({ call }) => isWantedCall(call, wanted));
-    return eachCall ? targets : targets.slice(0, 1);
-  };
-  const ms = chooseDuration(name, plan);
-  return FAILURES[name]
-    .findTargets(normal, PKCS11_WORK)
-    .flatMap(select)
-    .map((target) => ({ name, ...target, ms }));
-}
-
-/** Lists the calls at which a failure has places, including those of a server's start. */
-export function listCalls(name: FailureName, normal: Normal): string[] {
-  // the JCE provider reads attributes by itself, where its users cannot expect an error
-  const isRead = (call: string): boolean =>
-    call === ATTRIBUTE_READ && !normal.jceCalls.includes(call);
-  const work = [...PKCS11_WORK, { test: isRead }];
-  const targets = FAILURES[name].findTargets({ ...normal, probes: undefined }, work);
-  return targets.flat().map(({ call }) => call);
-}

@@ -1,5 +1,5 @@
 // Says which calls a program made after the injected failure.
-import type { LaterCalls } from '../../protocol/keyspan/drill.js';
+import type { LaterCalls } from '../../protocol/keyspan/drill/drill.js';
 import { table } from '../../terminal/output.js';
 import { indent } from '../finding-text.js';
 import { nameForJava } from '../runner/java-names.js';

@@ -1,4 +1,4 @@
-import type { DrillObservation } from '../../protocol/keyspan/drill.js';
+import type { DrillObservation } from '../../protocol/keyspan/drill/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { CommandRun } from '../runner/command-run.js';
 import { describeFatalGaps } from '../analysis/record-text.js';

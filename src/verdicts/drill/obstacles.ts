@@ -1,6 +1,5 @@
 // The reasons for which a drill stops after its normal run.
 import { printable } from '../../core/text/printable-text.js';
-import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
 import { explainMissingEvidence, findEvidence, formatFailures } from '../analysis/evidence.js';
 import { describeSilent } from '../analysis/record-text.js';
 import { indent } from '../finding-text.js';
@@ -12,7 +11,7 @@ import type { ObservedRun } from './observed-run.js';
 import { formatLastProbe } from './row-finding.js';
 import { formatExit } from './row-text.js';
 import type { Drill } from './runs.js';
-import { scheduleRuns } from './schedule.js';
+import { scheduleRuns, type Schedule } from './schedule.js';
 
 const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing to drill. Either:
   - the command uses no PKCS #11 module, and sends nothing to $AWS_ENDPOINT_URL.`;
@@ -29,7 +28,7 @@ const CACHE_ADVICE = `  A cache may be answering it, such as one of data keys or
 export function findObstacle(
   drill: Drill,
   normal: ObservedRun,
-  planned: readonly PlannedFailure[],
+  { applies }: Schedule,
 ): string | undefined {
   const obstacle =
     normal.loss ??
@@ -41,7 +40,7 @@ export function findObstacle(
   const missed = drill.calls?.filter((call) => !canHit(drill, call, normal)) ?? [];
   const unknown = explainUnknownPlaces(drill, normal);
   if (unknown) return unknown;
-  if (planned.length === 0 || missed.length > 0) return explainNothingApplies(missed, normal);
+  if (!applies || missed.length > 0) return explainNothingApplies(missed, normal);
   return explainUnseenProgram(drill, normal);
 }
 
@@ -73,17 +72,18 @@ function explainSilence({ runner }: Drill, { calls, record }: ObservedRun): stri
   const silentProgram = describeSilent(record?.selection);
   if (Object.keys(calls).length > 0) return silentProgram;
   if (silentProgram && record?.selection?.ignored.length) return silentProgram;
+  if (record?.requests.setUpRequests) return explainMissingEvidence(record, {});
   const refusals = record ? formatFailures(record.requests) : [];
   if (refusals.length > 0) return [ALL_REFUSED, ...refusals].join('\n');
   return runner.installation && `${NO_CALLS}\n${listCausesOfSilence(runner.installation)}`;
 }
 
 const canHit = (drill: Drill, call: string, normal: ObservedRun): boolean =>
-  scheduleRuns({ ...drill, calls: [call] }, normal).runs.length > 0;
+  scheduleRuns({ ...drill, calls: [call] }, normal).applies;
 
 function explainUnknownPlaces(drill: Drill, normal: ObservedRun): string | undefined {
   const hasRun = (place: string): boolean =>
-    scheduleRuns({ ...drill, places: [place] }, normal).runs.length > 0;
+    scheduleRuns({ ...drill, places: [place] }, normal).applies;
   const unknown = drill.places?.find((place) => !hasRun(place));
   if (unknown === undefined) return undefined;
   return (

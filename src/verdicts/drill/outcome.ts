@@ -1,6 +1,5 @@
 // Decides from its rows whether a drill has passed. Pure.
 import type { DrillRow } from './rows.js';
-import { hasNotRecovered } from './verdict.js';
 
 interface Demands {
   readonly strict: boolean | undefined;
@@ -8,29 +7,25 @@ interface Demands {
   readonly isAccepted: (row: DrillRow) => boolean;
   /** false if the drill was stopped or interrupted */
   readonly isComplete: boolean;
+  /** whether it has reached its limit on runs with places left */
+  readonly isPartial?: boolean;
 }
 
 /** @returns also the rows, marked as required or accepted */
 export function judgeDrill(
   collected: readonly DrillRow[],
-  { strict, isAccepted, isComplete }: Demands,
+  { strict, isAccepted, isComplete, isPartial }: Demands,
 ): { rows: DrillRow[]; passed: boolean } {
   const rows = collected
     .map((row) => (strict ? requireResult(row) : row))
     .map((row): DrillRow => (hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row));
-  return { rows, passed: isComplete && allowsPass(rows) };
+  const hasPassingRows = !rows.some(isNewFailure) && !rows.every(showsNothing);
+  return { rows, passed: isComplete && hasPassingRows && !(strict && isPartial) };
 }
 
 /** `--strict` fails a row that was not reached or is inconclusive. */
 function requireResult(row: DrillRow): DrillRow {
   return showsNothing(row) && !hasFailed(row) ? { ...row, required: true } : row;
-}
-
-function allowsPass(rows: readonly DrillRow[]): boolean {
-  if (rows.some(isNewFailure)) return false;
-  // an inconclusive row with probes has still shown that the server answers
-  if (rows.some(({ result, probes }) => result === 'inconclusive' && probes)) return true;
-  return !rows.every(showsNothing);
 }
 
 export function hasFailed({ run, result, required, probes }: DrillRow): boolean {
@@ -48,5 +43,4 @@ export const showsNothing = ({ result }: DrillRow): boolean =>
 export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.accepted;
 
 /** Whether the report explains a row, even if it has passed. */
-export const needsAttention = (row: DrillRow): boolean =>
-  hasFailed(row) || row.unfinished === true || hasNotRecovered(row.recovery);
+export const needsAttention = (row: DrillRow): boolean => hasFailed(row) || row.unfinished === true;

@@ -1,5 +1,5 @@
 import { quoteWord } from '../../core/text/shell-words.js';
-import type { FailureName } from '../../protocol/keyspan/drill.js';
+import type { FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { refuse } from '../runner/plan.js';
 
 export interface DrillPlan {
@@ -12,17 +12,17 @@ export interface DrillPlan {
   readonly all?: boolean | undefined;
   /** the time limit of each run, in seconds */
   readonly timeout?: number | undefined;
-  /** injects each failure into every kind of call, and not only into the most frequent one */
-  readonly eachCall?: boolean | undefined;
-  /** injects each failure at every place */
+  /** how many runs with a failure it makes at most */
+  readonly maxRuns?: number | undefined;
+  /** makes one run for each place, however many there are */
   readonly exhaustive?: boolean | undefined;
   /** injects the failures only at the places with these names */
   readonly places?: readonly string[] | undefined;
   /** injects the failures only into these calls */
   readonly calls?: readonly string[] | undefined;
-  /** fails a row whose command exited with 0 without completing the operation */
+  /** also fails a row that shows nothing, a server's lost request, and a partial drill */
   readonly strict?: boolean | undefined;
-  /** fails a row whose program never recovered, even if the command exited with 0 */
+  /** judges the command as a server's script: the server must recover, but may lose a request */
   readonly mustRecover?: boolean | undefined;
   /** makes the command a server; a shell command that exits with 0 if it was served correctly */
   readonly probe?: string | undefined;
@@ -43,9 +43,9 @@ export interface DrillPlan {
   readonly expectErrors?: boolean | undefined;
 }
 
-/** Whether each run is for one key and process, and not only for one kind of call. */
-export const aimsAtPlaces = ({ exhaustive, places }: DrillPlan): boolean =>
-  exhaustive === true || places !== undefined;
+/** A server is judged by its recovery, and not by the work that the command has done. */
+export const isForServer = ({ probe, mustRecover }: DrillPlan): boolean =>
+  probe !== undefined || mustRecover === true;
 
 /** Whether `--duration` sets how long a failure lasts. */
 export const takesDuration = (name: FailureName): boolean =>
@@ -54,9 +54,6 @@ export const takesDuration = (name: FailureName): boolean =>
 /** Whether a drill leaves a failure out unless it has `--severe`. */
 export const isSevere = (name: FailureName): boolean =>
   takesDuration(name) || name === 'library-stuck';
-
-/** A correct test may read only one page of its own small account. */
-export const runsOnlyByName = (name: FailureName): boolean => name === 'short-pages';
 
 /** @throws KeyspanError KeyspanUsage if an option would have no effect */
 export function validateDrillPlan(plan: DrillPlan): void {
@@ -93,16 +90,10 @@ function validateLastingFailures({ only, duration, severe }: DrillPlan): void {
   }
 }
 
-/** What a row has injected, and where, as far as the drill's options leave a choice. */
 export interface RowChoice {
   readonly name: FailureName;
-  readonly call?: string | undefined;
+  /** absent if the row has several places, or none */
   readonly place?: string | undefined;
-}
-
-function formatChoice({ call, place }: RowChoice): string[] {
-  if (place !== undefined) return ['--place', place];
-  return call === undefined ? [] : ['--call', call];
 }
 
 /**
@@ -113,11 +104,11 @@ export function formatRepetition(
   choice: RowChoice,
   { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
 ): string {
-  const { name } = choice;
+  const { name, place } = choice;
   const start = argv.findIndex((word, at) => word === 'drill' && argv[at - 1] !== '--home');
   const own = argv.slice(start + 1, -command.length);
   const kept = own.filter((word, at) => isKept({ word, previous: own[at - 1] ?? '' }, name));
-  const selection = ['drill', '--only', name, ...formatChoice(choice)];
+  const selection = ['drill', '--only', name, ...(place === undefined ? [] : ['--place', place])];
   return ['keyspan', ...selection, ...kept, '--', ...command].map(quoteWord).join(' ');
 }
 
@@ -135,7 +126,7 @@ function isKept({ word, previous }: Argument, name: FailureName): boolean {
 }
 
 const expectsReplacedValue = (option: string): boolean =>
-  REPLACED.test(option) && !option.includes('=') && option !== '--each-call';
+  REPLACED.test(option) && !option.includes('=');
 
 /** The options that select rows or name reports. */
-const REPLACED = /^--(?:each-call|report|junit|only|call|place|baseline)(?:=|$)/;
+const REPLACED = /^--(?:max-runs|report|junit|only|call|place|baseline)(?:=|$)/;

@@ -1,12 +1,12 @@
 // Shows on standard error which run of a drill is in progress.
-import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import { note } from '../../terminal/output.js';
 import { count } from '../analysis/record-text.js';
 import { FAILURES } from './failures.js';
 
-export function showNormalRun(): void {
+export function showNormalRun({ isRepeated = false } = {}): void {
   if (process.stderr.isTTY) replaceLine('Drill: the normal run …');
-  else note('[0/?] the normal run');
+  else note(`[0/?] the normal run${isRepeated ? ' again' : ''}`);
 }
 
 export function announceRuns(runs: number, normalMs: number): void {
@@ -15,12 +15,17 @@ export function announceRuns(runs: number, normalMs: number): void {
   note(`The drill will make ${count(runs, 'more run')}. The normal run took ${seconds} s.`);
 }
 
+interface RunNumber {
+  readonly number: number;
+  /** grows if a run has to be split */
+  readonly total: number;
+}
+
 /** A log gets the failure's name, because scripts find a row by its description. */
-export function showRun(failure: PlannedFailure, all: readonly PlannedFailure[]): void {
-  const number = all.indexOf(failure) + 1;
-  const { description } = FAILURES[failure.name];
-  if (process.stderr.isTTY) replaceLine(`Drill: ${number} of ${all.length}, ${description} …`);
-  else note(`[${number}/${all.length}] injecting ${failure.name}`);
+export function showRun({ name }: PlannedFailure, { number, total }: RunNumber): void {
+  const { description } = FAILURES[name];
+  if (process.stderr.isTTY) replaceLine(`Drill: ${number} of ${total}, ${description} …`);
+  else note(`[${number}/${total}] injecting ${name}`);
 }
 
 export function clearProgress(): void {

@@ -1,8 +1,8 @@
 // The four rules by which a program has not recovered (docs/reference/verdicts.md). Pure.
 // Calls do not show whether a request was answered, so the rules have thresholds.
 import { sumCounts } from '../../core/counts.js';
-import { LOST_SESSION, nameInit } from '../../protocol/keyspan/call-kinds.js';
-import type { ErrorSeries } from '../../protocol/keyspan/drill.js';
+import { LOST_SESSION, nameInit } from '../../protocol/keyspan/drill/call-kinds.js';
+import type { ErrorSeries } from '../../protocol/keyspan/drill/drill.js';
 import {
   compareRuns,
   type Circumstances,

@@ -1,20 +1,21 @@
 // The report of a drill, for the terminal and for CI.
-import { count, describeIgnored, formatRemark, listRemarks } from '../analysis/record-text.js';
+import { count, formatRemark, listRemarks } from '../analysis/record-text.js';
+import { printable } from '../../core/text/printable-text.js';
 import { EXIT, table } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
-import { formatCoverage } from './places/coverage-text.js';
+import { formatTried, formatUntried } from './places/coverage-text.js';
+import { groupBy } from './places/group-by.js';
 import { formatDetails, formatOutput } from './row-finding.js';
-import { formatCall, formatPlace, formatResult } from './row-text.js';
+import { formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
-import { nameCall } from './call-names.js';
 import type { DrillReport, DrillRow } from './rows.js';
-import { hasNotRecovered } from './verdict.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
-const PASSES_HIDDEN = 'keyspan drill --all also lists the rows that passed.';
-const TRY_SHORT_PAGES = 'keyspan drill --only short-pages tests that.';
+const PASSES_HIDDEN = ' --all lists the rows that passed.';
+const PARTIAL = 'The drill has not tried every place, which --strict does not allow.';
+const NO_ROW = 'no row showed how the program handles a failure';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
 
 function formatSummary({ rows }: DrillReport): string {
@@ -30,9 +31,7 @@ function formatSummary({ rows }: DrillReport): string {
   };
   const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
   const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
-  const isBroken = passed.some(({ recovery }) => hasNotRecovered(recovery));
-  const more = isBroken ? ' --must-recover fails the rows that never recovered.' : '';
-  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}${more}`;
+  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}`;
 }
 
 /** Says why a drill does not pass, unless its rows do. */
@@ -40,34 +39,12 @@ function explainNoPass({ stopped, interrupted, passed, rows }: DrillReport): str
   if (interrupted) return INTERRUPTED;
   if (stopped !== undefined) return stopped;
   if (passed || rows.some(isNewFailure)) return undefined;
+  if (!rows.every(showsNothing)) return PARTIAL;
   return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_INJECTED;
 }
 
 const needsDetails = (row: DrillRow): boolean =>
   !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
-
-function listUntested(report: DrillReport): string[] {
-  const { notApplicable, notHit, leftOut = [], untestedLists, selection, rows } = report;
-  const lines = formatCoverage(report, report);
-  if (notApplicable.length > 0) {
-    lines.push(`Not applicable to the command's calls: ${notApplicable.join(', ')}.`);
-  }
-  // if nothing was injected, this hint would be mistaken for the fix
-  if (notHit.length > 0 && rows.some(({ injected, place }) => injected && !place)) {
-    lines.push(`No failure hit ${notHit.join(', ')}. keyspan drill --each-call hits each.`);
-  }
-  if (leftOut.length > 0) {
-    const advice = 'keyspan drill --severe adds the failures that last.';
-    lines.push(`Left out: ${leftOut.join(', ')}. ${advice}`);
-  }
-  if (untestedLists) {
-    const lists = untestedLists.map((call) => nameCall(call)).join(', ');
-    lines.push(`Not tested: whether every page of ${lists} is read. ${TRY_SHORT_PAGES}`);
-  }
-  const ignored = describeIgnored(selection);
-  if (ignored) lines.push(ignored);
-  return lines;
-}
 
 function listFailureReasons({ stopped, rows }: DrillReport): string[] {
   const failing = rows.filter(isNewFailure);
@@ -85,7 +62,8 @@ function listFailureReasons({ stopped, rows }: DrillReport): string[] {
     reasons.push(`${count(group.length, 'row')} ${outcome} (${[...names].join(', ')})`);
   }
   if (stopped !== undefined) reasons.push('the drill stopped early, for the reason above');
-  return reasons.length > 0 ? reasons : ['no row showed how the program handles a failure'];
+  if (reasons.length > 0) return reasons;
+  return [rows.every(showsNothing) ? NO_ROW : 'the result is partial'];
 }
 
 function explainFailure(report: DrillReport): string[] {
@@ -96,17 +74,31 @@ function explainFailure(report: DrillReport): string[] {
 
 function formatTable(rows: readonly DrillRow[]): string | undefined {
   if (rows.length === 0) return undefined;
+  const hasTests = rows.some(({ place, injected }) => place && injected?.test !== undefined);
   const cells = rows.map((row) => [
     row.description,
     row.injected?.program ?? '-',
     formatPlace(row),
+    ...(hasTests ? [printable((row.place && row.injected?.test) || '-')] : []),
     formatResult(row),
   ]);
-  return table(['failure', 'program', 'injected at', 'result'], cells);
+  const columns = ['failure', 'program', 'injected at', ...(hasTests ? ['test'] : []), 'result'];
+  return table(columns, cells);
 }
 
 const isPlainPass = (row: DrillRow): boolean =>
   row.result === 'passed' && !needsAttention(row) && !row.warning;
+
+/** The rows of one failure that have the same result and advice are explained once. */
+function formatAllDetails(rows: readonly DrillRow[]): string[] {
+  const alike = groupBy(rows, (row) =>
+    JSON.stringify([row.failure, row.result, row.violation, row.run?.code, row.advice]),
+  );
+  return [...alike.values()].flatMap(([first, ...others]) => {
+    const same = others.map((row) => `  The same happens at ${formatPlace(row)}.`);
+    return first ? [formatDetails(first), ...same].join('\n') : [];
+  });
+}
 
 export function formatReport(report: DrillReport, { listsPasses = true } = {}): string {
   const { stopped, normal, rows } = report;
@@ -121,16 +113,16 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
   // an unfinished row has its warning in its details
   const warned = rows.filter(({ warning, unfinished }) => warning && !unfinished);
   const end = [
-    ...(listed.length < rows.length ? [PASSES_HIDDEN] : []),
-    ...listUntested(report),
+    formatTried(report) + (listed.length < rows.length ? PASSES_HIDDEN : ''),
+    formatUntried(report),
     ...explainFailure(report),
     formatSummary(report),
   ];
   return [
     formatTable(listed),
-    ...explained.filter(isNewFailure).map(formatDetails),
-    ...explained.filter((row) => !isNewFailure(row)).map(formatDetails),
-    ...warned.map(({ warning }) => `Warning: ${warning}`),
+    ...formatAllDetails(explained.filter(isNewFailure)),
+    ...formatAllDetails(explained.filter((row) => !isNewFailure(row))),
+    ...new Set(warned.map(({ warning }) => `Warning: ${warning}`)),
     ...remarks,
     explainNoPass(report),
     end.join('\n'),
@@ -140,10 +132,9 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
 }
 
 function toTestCase(row: DrillRow): TestCase {
-  const { failure, injected, run, warning, accepted } = row;
+  const { failure, run, warning, accepted } = row;
   const message = formatResult(row);
-  const site = row.place ?? (injected && formatCall(row));
-  const name = site ? `${failure} at ${site}` : failure;
+  const name = run ? `${failure} at ${row.place ?? row.places?.join(', ')}` : failure;
   const common = { name, ms: run?.ms, output: warning };
   if (isNewFailure(row)) return { ...common, failure: { message, text: formatDetails(row) } };
   return showsNothing(row) || accepted ? { ...common, skipped: message } : common;

@@ -1,38 +1,83 @@
-import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill.js';
+import { LIMITS } from '../../core/limits.js';
+import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import type { Gap } from '../../protocol/keyspan/record.js';
 import { isFatal } from '../analysis/record-text.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
-import { nameOwnCall } from './call-names.js';
+import { NormalRuns } from './normal-runs.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
-import type { Coverage } from './places/coverage.js';
-import type { Places } from './places/places.js';
-import { aimsAtPlaces, formatRepetition, type RowChoice } from './plan.js';
-import { showRun } from './progress.js';
 import { hasFailed, needsAttention, showsNothing } from './outcome.js';
+import type { Coverage } from './places/coverage.js';
+import { describePlace, locateHits, type Hit } from './places/hits.js';
+import type { Places } from './places/places.js';
+import { RunQueue, type Batch as QueuedBatch } from './places/run-queue.js';
+import type { KnownSite } from './places/sites.js';
+import { formatRepetition, isForServer, type RowChoice } from './plan.js';
+import { showRun } from './progress.js';
 import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
-import type { Schedule, ScheduledRun } from './schedule.js';
+import type { Schedule } from './schedule.js';
 
-type PlacedRun = ObservedRun & { readonly isWidened?: boolean };
+type Batch = QueuedBatch<Places, KnownSite>;
 
-/** Runs the command once for each failure. The finished rows remain if the drill ends early. */
+interface Trial {
+  readonly batch: Batch;
+  readonly failure: PlannedFailure;
+  readonly run: ObservedRun;
+  readonly hits: readonly Hit[];
+}
+
+/** Whether a row has failed only by its comparison with the normal run. */
+const dependsOnNormalRun = ({ result, unfinished, violation }: DrillRow): boolean =>
+  result === 'failed' &&
+  (unfinished === true || violation === 'changed state' || violation === 'deleted key');
+
+/** The markers of several lists are counted together, so a warning could name the wrong one. */
+const isClean = ({ result, unreadPages, warning }: DrillRow): boolean =>
+  result === 'passed' && !(unreadPages && warning);
+
+/** Makes a drill's runs with failures. The finished rows remain if the drill ends early. */
 export class RowCollector {
-  readonly rows: DrillRow[] = [];
+  readonly normals: NormalRuns;
   /** why the drill has ended early, unless a signal did that */
   stopped: string | undefined;
   /** the gaps that have ended it */
   gaps: readonly Gap[] = [];
+  /** whether the limit on runs has ended it */
+  isPartial = false;
   readonly #drill: Drill;
   readonly #normal: ObservedRun;
-  readonly #schedule: Schedule;
   readonly #coverage: Coverage;
+  readonly #queue: RunQueue<Places, KnownSite>;
+  /** in the order of the report */
+  readonly #rows = new Map<FailureName, DrillRow[]>();
+  #runs = 0;
 
   constructor(drill: Drill, normal: ObservedRun, schedule: Schedule, coverage: Coverage) {
     this.#coverage = coverage;
     this.#drill = drill;
     this.#normal = normal;
-    this.#schedule = schedule;
+    this.normals = new NormalRuns(drill, normal);
+    this.#queue = new RunQueue(schedule.failures);
+    for (const { failure, places } of schedule.failures) {
+      const name = failure.failure;
+      const isMissed = drill.only !== undefined && places.length === 0;
+      this.#rows.set(name, isMissed ? [describeFailure(name, this.#repeat({ name }))] : []);
+    }
+  }
+
+  get rows(): DrillRow[] {
+    return [...this.#rows.values()].flat();
+  }
+
+  /** how many runs the drill makes if all of them pass */
+  get plannedRuns(): number {
+    return Math.min(this.#runs + this.#queue.size, this.#runsMax);
+  }
+
+  get #runsMax(): number {
+    const { exhaustive, maxRuns = LIMITS.drill_runs_max } = this.#drill;
+    return exhaustive ? Infinity : maxRuns;
   }
 
   async collect(): Promise<void> {
@@ -44,84 +89,90 @@ export class RowCollector {
   }
 
   async #runAll(): Promise<void> {
-    for (const { places, runs } of this.#schedule.failures) {
-      const name = places.failure;
-      if (this.#drill.only && runs.length === 0) {
-        this.rows.push(describeFailure(name, this.#formatRepetition({ name })));
-      }
-      for (const scheduled of runs) {
-        const { failure } = scheduled;
-        showRun(failure, this.#schedule.runs);
-        const run = await this.#run(places, failure);
-        if (run.loss) return await this.#stopAfter(name, run);
-        const row = this.#judge(places, scheduled, run);
-        const logName = runs.length > 1 ? this.#nameLogs(failure) : name;
-        this.rows.push(await this.#keepOutput(row, { failure, run, logName }));
-      }
+    for (let batch = this.#queue.take(); batch; batch = this.#queue.take()) {
+      this.isPartial = this.#runs >= this.#runsMax;
+      if (this.isPartial) return;
+      this.#runs += 1;
+      const trial = await this.#run(batch);
+      if (trial.run.loss) return await this.#stopAfter(trial);
+      await this.#conclude(trial);
     }
   }
 
-  async #run(places: Places, failure: PlannedFailure): Promise<PlacedRun> {
-    const run = await runWithFailure(this.#drill, failure, this.#normal);
-    const isMissed = !run.fired && !run.loss && !run.isHung;
-    const widened = isMissed && (run.probes || run.code === 0) && places.widenRun(failure);
-    if (!widened) return run;
-    return { ...(await runWithFailure(this.#drill, widened, this.#normal)), isWidened: true };
+  async #run(batch: Batch): Promise<Trial> {
+    const { failure: places, places: sites } = batch;
+    const failure = places.planRun(sites, this.#drill);
+    showRun(failure, { number: this.#runs, total: this.plannedRuns });
+    const first = await runWithFailure(this.#drill, failure, this.#normal);
+    const isMissed = !first.fired && !first.loss && !first.isHung;
+    const widened = isMissed && (first.probes || first.code === 0) && places.widenRun(failure);
+    const run = widened ? await runWithFailure(this.#drill, widened, this.#normal) : first;
+    const hits = locateHits(places, run.hitSites ?? [], widened ? sites[0] : undefined);
+    return { batch, failure, run, hits };
   }
 
-  async #stopAfter(name: FailureName, { record, loss }: ObservedRun): Promise<void> {
+  async #stopAfter({ failure, run: { record, loss } }: Trial): Promise<void> {
     this.stopped = loss;
     this.gaps = record?.gaps.filter(isFatal) ?? [];
-    await this.#drill.runner.keepLogs(name);
+    await this.#drill.runner.keepLogs(failure.name);
   }
 
-  #judge(places: Places, { failure, site }: ScheduledRun, run: PlacedRun): DrillRow {
-    const { strict, mustRecover } = this.#drill;
-    const row = judgeRun(failure, { run, normal: this.#normal, repeat: '', strict, mustRecover });
-    const isConclusive = !showsNothing(row);
-    const hitPlace = this.#coverage.noteRun(places, site, { ...run, isConclusive });
-    const place = site && hitPlace?.name;
-    const choice = { name: failure.name, call: this.#nameChosenCall(failure), place };
-    const hitAt = site ? undefined : hitPlace?.name;
-    return { ...row, place, hitAt, hitPlace, repeat: this.#formatRepetition(choice) };
+  /** A program fails only by a run in which the failure has hit a single place. */
+  async #conclude(trial: Trial): Promise<void> {
+    const { batch, failure, run } = trial;
+    const hit = trial.hits.map(({ site }) => site);
+    const isSingle = batch.places.length === 1 || (run.hitSites?.length === 1 && hit.length === 1);
+    let row = this.#judge(trial);
+    // further normal runs may replace the installation
+    const name = `${failure.name}-${this.#runs}`;
+    const logs = isSingle && hasFailed(row) ? await this.#drill.runner.keepLogs(name) : undefined;
+    if (dependsOnNormalRun(row) && !this.normals.isRepeated && !isForServer(this.#drill)) {
+      await this.normals.repeat();
+      row = this.#judge(trial);
+    }
+    if (!isSingle && !isClean(row)) return this.#queue.split(batch, hit);
+
+    this.#queue.noteRow(batch, hit, { hasFailed: hasFailed(row) });
+    const planned = batch.places.length === 1 ? batch.places : [];
+    const result = showsNothing(row) ? 'inconclusive' : 'tried';
+    this.#coverage.noteRow(batch.failure, { planned, hit }, result);
+    const placed = this.#addPlaces(row, trial);
+    this.#rows.get(failure.name)?.push(keepOutput(placed, run, { name, logs }));
   }
 
-  /** Keeps the output of a row that needs attention, and the logs of one that has failed. */
-  async #keepOutput(
-    row: DrillRow,
-    { failure, run, logName }: { failure: PlannedFailure; run: ObservedRun; logName: string },
-  ): Promise<DrillRow> {
-    if (!row.run || !needsAttention(row)) return row;
-    const folder = hasFailed(row) ? await this.#drill.runner.keepLogs(logName) : undefined;
-    const { log, firedAtMs = Infinity, fired } = run;
-    const { excerpt, isWhole } = log.select(firedAtMs, fired?.error);
-    const file = `${failure.name}-at-${toFileName(failure.call)}${this.#numberRun(failure)}.txt`;
-    const outputFile = isWhole && !folder ? undefined : keepFile(file, log.whole, folder);
-    return { ...row, run: { ...row.run, excerpt: fired && excerpt, outputFile } };
+  #judge({ failure, run, hits }: Trial): DrillRow {
+    const expectsErrors = hits.some(({ site }) => site.hasFailed);
+    const runs = { run, normal: this.#normal, normals: this.normals.all };
+    return judgeRun(failure, { ...this.#drill, ...runs, expectsErrors });
   }
 
-  /** @returns undefined unless the failure may have a run for each of several calls */
-  #nameChosenCall(failure: PlannedFailure): string | undefined {
-    const { eachCall, calls } = this.#drill;
-    const isChosen = eachCall === true || calls !== undefined || failure.name === 'short-pages';
-    return isChosen ? nameOwnCall(failure.call, this.#normal) : undefined;
+  #addPlaces(row: DrillRow, { batch, hits }: Trial): DrillRow {
+    const planned = batch.places.map((site) => ({ site, isRenamed: false }));
+    const shown = hits.length === 0 && planned.length === 1 ? planned : hits;
+    const all = shown.map((hit) => describePlace(batch.failure, hit));
+    const hitPlace = all.length === 1 ? all[0] : undefined;
+    const place = hitPlace?.name;
+    const places = hitPlace ? undefined : all.map(({ name }) => name);
+    return { ...row, place, places, hitPlace, repeat: this.#repeat({ name: row.failure, place }) };
   }
 
-  #nameLogs(failure: PlannedFailure): string {
-    const call = this.#nameChosenCall(failure);
-    const name = call ? `${failure.name}-${toFileName(call)}` : failure.name;
-    return name + this.#numberRun(failure);
-  }
-
-  /** Tells apart the files of the runs that differ only in their key or process. */
-  #numberRun(failure: PlannedFailure): string {
-    return aimsAtPlaces(this.#drill) ? `-${this.#schedule.runs.indexOf(failure) + 1}` : '';
-  }
-
-  #formatRepetition(choice: RowChoice): string {
+  #repeat(choice: RowChoice): string {
     const { command } = this.#drill.runner.plan;
     return formatRepetition(choice, { argv: process.argv.slice(2), command });
   }
 }
 
-const toFileName = (call: string): string => call.replaceAll(/\W/g, '-');
+/**
+ * Keeps the output of a row that needs attention.
+ * @param file `logs` is the folder with the run's logs, if they were kept
+ */
+function keepOutput(
+  row: DrillRow,
+  { log, firedAtMs = Infinity, fired }: ObservedRun,
+  { name, logs }: { readonly name: string; readonly logs: string | undefined },
+): DrillRow {
+  if (!row.run || !needsAttention(row)) return row;
+  const { excerpt, isWhole } = log.select(firedAtMs, fired?.error);
+  const outputFile = isWhole && !logs ? undefined : keepFile(`${name}.txt`, log.whole, logs);
+  return { ...row, run: { ...row.run, excerpt: fired && excerpt, outputFile } };
+}

@@ -1,7 +1,8 @@
 // Explains a row of a drill that needs attention.
+import { findFailedState } from '../../core/faults/failed-states.js';
 import { LIMITS } from '../../core/limits.js';
-import { printable, printableLines } from '../../core/text/printable-text.js';
-import type { FiredFailure, UnreadPages } from '../../protocol/keyspan/drill.js';
+import { line, printable, printableLines } from '../../core/text/printable-text.js';
+import type { FiredFailure, UnreadPages } from '../../protocol/keyspan/drill/drill.js';
 import { formatFinding, indent, type FindingText } from '../finding-text.js';
 import { listLastLines } from '../runner/output-log.js';
 import { FAILURES } from './failures.js';
@@ -11,7 +12,7 @@ import { hasFailed } from './outcome.js';
 import { nameCall } from './call-names.js';
 import { describeLastingError, type DrillRow } from './rows.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
-import { describeUnreadPages, hasIgnoredList } from './unread-pages.js';
+import { describeUnreadPages, hasIgnoredList } from './judge/unread-pages.js';
 import { hasNotRecovered } from './verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
@@ -26,6 +27,8 @@ const OTHER_TEST = 'If the command runs several tests, the later calls may belon
 const MORE_TIME =
   'If the server does recover, but later, raise --recover-within. ' +
   `By default, the drill waits ${LIMITS.drill_recovery_s} s.`;
+const SERVER_SCRIPT =
+  'If the command only sends requests to a server, which may lose some, add --must-recover.';
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
 export function formatDetails(row: DrillRow): string {
@@ -35,7 +38,8 @@ export function formatDetails(row: DrillRow): string {
     id: row.failure,
     title,
     seen: [
-      ...(row.place === undefined ? [] : [`The place is ${row.place}.`]),
+      ...([undefined, formatCall(row)].includes(row.place) ? [] : [`The place is ${row.place}.`]),
+      ...(row.injected?.test === undefined ? [] : [line`The test is ${row.injected.test}.`]),
       ...seen,
       `Result: ${formatResult(row)}.`,
       ...(row.probes ? formatLastProbe(row.probes) : []),
@@ -51,7 +55,7 @@ export function formatDetails(row: DrillRow): string {
 
 function explainRow(row: DrillRow): Explanation {
   const { injected, description, reason } = row;
-  if (!injected) return explainMiss(row);
+  if (!injected || row.result === 'not reached') return explainMiss(row);
   if (row.unreadPages) return explainShortPages(row, injected, row.unreadPages);
   const seen = explainInjection(row, injected);
   const reasons = reason ? [reason] : [];
@@ -72,7 +76,10 @@ function explainRow(row: DrillRow): Explanation {
     title: describeSymptom(row),
     seen: [...seen, ...reasons],
     why: [FAILURES[row.failure].cause],
-    fix: [row.advice, ...suggestOtherCauses(row), ...adviseOperator(row)],
+    fix: [
+      row.advice,
+      ...(row.violation ? [] : [...suggestOtherCauses(row), ...adviseOperator(row)]),
+    ],
   };
 }
 
@@ -95,7 +102,8 @@ function explainShortPages(row: DrillRow, fired: FiredFailure, unread: UnreadPag
 
 function suggestOtherCauses({ recovery, run, probes, possibleRetry }: DrillRow): string[] {
   if (probes) return hasNotRecovered(recovery) ? [MORE_TIME] : [];
-  if (run?.code === 0 || !possibleRetry || !recovery?.recovered || recovery.restarted) return [];
+  if (run?.code === 0 && recovery?.recovered) return [SERVER_SCRIPT];
+  if (!possibleRetry || !recovery?.recovered || recovery.restarted) return [];
   // the calls do not show whether a later success was a retry or the next piece of work
   return possibleRetry === 'in its test' ? [OTHER_CAUSES] : [OTHER_CAUSES, OTHER_TEST];
 }
@@ -122,8 +130,9 @@ function explainMiss({ run, required, failure, probes }: DrillRow): Explanation 
   };
 }
 
-function explainInjection(row: DrillRow, { error, program }: FiredFailure): string[] {
-  const outcome = error ? `got ${error}` : 'succeeded';
+function explainInjection(row: DrillRow, { call, error, program }: FiredFailure): string[] {
+  const verb = findFailedState(call) === error ? 'began work that ended as' : 'got';
+  const outcome = error ? `${verb} ${error}` : 'succeeded';
   const place = program === undefined ? '' : ` in ${program}`;
   return [
     `${formatCall(row)} ${outcome}${place}.`,

@@ -1,8 +1,9 @@
 // The cells of a row in a drill's table. Scripts search for their words.
+import { count } from '../analysis/record-text.js';
 import { needsAttention } from './outcome.js';
 import { nameCall } from './call-names.js';
 import type { DrillRow } from './rows.js';
-import { hasIgnoredList } from './unread-pages.js';
+import { hasIgnoredList } from './judge/unread-pages.js';
 
 export const formatCall = ({ injected, java }: DrillRow): string =>
   nameCall(injected?.call ?? '', { isJava: java });
@@ -11,20 +12,16 @@ const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_00
 export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
   signal ? `killed by ${signal}` : `exit code ${code}`;
 
-export function formatPlace(row: DrillRow): string {
-  if (row.place !== undefined) return row.place;
-  if (!row.injected) return '-';
-  const { nth, of } = row.injected;
-  // S3 calls KMS on the application's behalf
-  return nth === 0 ? formatCall(row) : `${formatCall(row)}, call ${nth} of ${Math.max(nth, of)}`;
-}
+export const formatPlace = ({ place, places }: DrillRow): string =>
+  place ?? (places ? count(places.length, 'place') : '-');
 
-function formatOutcome({ result, run, unfinished, reason }: DrillRow): string {
+function formatOutcome({ result, run, unfinished, reason, stoppedCleanly }: DrillRow): string {
   if (!run) return 'not reached: the command makes no such call';
   switch (result) {
     case 'hung':
       return reason ? 'HUNG, kept waiting' : `HUNG, stopped after ${formatSeconds(run.ms)}`;
     case 'passed':
+      if (stoppedCleanly) return 'passed, stopped cleanly';
       return unfinished ? 'passed, but UNFINISHED' : 'passed';
     case 'failed':
       if (unfinished) return 'FAILED, unfinished';
@@ -50,6 +47,7 @@ function formatRecovery(row: DrillRow): string | undefined {
 export const formatResult = (row: DrillRow): string =>
   [
     formatOutcome(row),
+    row.violation,
     formatRecovery(row),
     hasIgnoredList(row.unreadPages) && 'marker never followed',
     row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,

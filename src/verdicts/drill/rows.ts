@@ -5,17 +5,22 @@ import type {
   LaterCalls,
   PlannedFailure,
   UnreadPages,
-} from '../../protocol/keyspan/drill.js';
+} from '../../protocol/keyspan/drill/drill.js';
+import { nameOperation } from '../../protocol/keyspan/drill/call-kinds.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
-import type { DrillPlan } from './plan.js';
+import { isForServer, type DrillPlan } from './plan.js';
 import { advise, judgeRepetition, warnOfRepeatedChanges, type PossibleRetry } from './advice.js';
-import { countSuccesses } from './comparison.js';
+import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
+import { findDamage } from './judge/damage.js';
+import { isTerseTestFailure, showsError } from './judge/shown-error.js';
+import { listMissingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
-import { warnOfUnreadPages } from './unread-pages.js';
+import { warnOfUnreadPages } from './judge/unread-pages.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
@@ -33,13 +38,13 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
 export interface DrillRow extends Verdict {
   readonly failure: FailureName;
   readonly description: string;
-  /** the call, key and process, if the drill aims at places */
+  /** the call, key and process, unless the row has several places or no run */
   readonly place?: string | undefined;
-  /** the place that a row of a plain drill has hit, if that is known */
-  readonly hitAt?: string | undefined;
-  /** the same in any drill. Only a baseline's comparison uses it */
+  /** the places of a row that has several. Such a row has always passed */
+  readonly places?: readonly string[] | undefined;
+  /** only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;
-  /** the failed call; `of` is the number of such calls in the normal run */
+  /** the first failed call; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
   readonly run?: RunSummary & {
@@ -48,7 +53,7 @@ export interface DrillRow extends Verdict {
     /** the file with the whole output, if the report shows only a part */
     readonly outputFile?: string | undefined;
   };
-  /** set if the command exited with 0, but never made up for the call that failed */
+  /** set if the command exited with 0, but has done less work than in the normal run */
   readonly unfinished?: true | undefined;
   /** with `--probe` */
   readonly probes?: Pick<Probes, 'sent' | 'failed' | 'lastFailure'> | undefined;
@@ -76,6 +81,8 @@ export interface DrillReport
   readonly command: readonly string[];
   readonly passed: boolean;
   readonly exhaustive?: true | undefined;
+  /** set if the limit on runs has left places untried */
+  readonly partial?: true | undefined;
   /** why the drill has ended early, unless a signal did that */
   readonly stopped?: string | undefined;
   /** set if a signal ended the drill, so that rows are missing */
@@ -86,10 +93,8 @@ export interface DrillReport
   readonly notApplicable: readonly FailureName[];
   /** the failures that apply, but need `--severe` */
   readonly leftOut?: readonly FailureName[];
-  /** the kinds of calls that a failure could have hit, but none did */
-  readonly notHit: readonly string[];
-  /** the actions that `short-pages` would test, if it was left out */
-  readonly untestedLists?: readonly string[];
+  /** the calls that succeed a different number of times in each normal run */
+  readonly varyingWork?: readonly string[];
 }
 
 /** The report in its released format, whose rows lack the fields for Keyspan's own use. */
@@ -104,26 +109,42 @@ export function describeFailure(failure: FailureName, repeat: string): DrillRow 
   return { failure, description, result: 'not reached', later: [], advice, repeat };
 }
 
-interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
+interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover' | 'probe'> {
   readonly run: ObservedRun;
   readonly normal: ObservedRun;
-  readonly repeat: string;
+  /** that one and its repetitions */
+  readonly normals: readonly ObservedRun[];
+  /** whether requests at the row's place fail in the normal run too */
+  readonly expectsErrors?: boolean;
 }
 
-/** Says what is missing, if a command that exited with 0 has not made up for the failed call. */
-function findUnfinished(name: FailureName, { run, normal }: Runs): string | undefined {
-  const { fired, code, hasContinued, probes } = run;
+/** Says what is missing, if the command has exited with 0 all the same. */
+function describeUnfinished(
+  name: FailureName,
+  { fired, code, probes, hasStruckJce: isJava }: ObservedRun,
+  missing: readonly Shortfall[],
+): string | undefined {
   // these runs are not judged by their exit code
-  if (probes || name === 'kms-away') return undefined;
-  if (code !== 0 || fired?.error === undefined) return undefined;
-  // the change was made, so looking for its result or using it is as good as repeating it
-  if (name === 'response-lost' && hasContinued) return undefined;
-  const done = countSuccesses(run.completed, fired.call);
-  const needed = countSuccesses(normal.completed, fired.call);
-  if (done >= needed) return undefined;
-  const call = nameCall(fired.call, { isJava: run.hasStruckJce });
-  const counts = `${done} of the normal run's ${needed} succeeded`;
-  return `The command exited with 0, but never completed the ${call} that failed (${counts}).`;
+  if (!fired || code !== 0 || probes || name === 'kms-away') return undefined;
+  const own = missing.find(({ call }) => call === nameOperation(fired.call));
+  const { call, succeeded, of } = own ?? missing[0] ?? {};
+  if (call === undefined) return undefined;
+  const counts = `${succeeded} of the normal run's ${of} succeeded`;
+  const shown = nameCall(call, { isJava });
+  const what = own ? `the ${shown} that failed` : `a later ${shown}`;
+  return `The command exited with 0, but never completed ${what} (${counts}).`;
+}
+
+function findShownError(
+  name: FailureName,
+  { run, normal }: Runs,
+): { readonly showsError?: boolean; readonly isTerse?: boolean } {
+  if (!allowsStop(name) || run.code === 0 || run.fired?.error === undefined) return {};
+  const outputs = { run: run.log.whole.toString(), normal: normal.log.whole.toString() };
+  return {
+    showsError: showsError(run.fired.error, outputs),
+    isTerse: isTerseTestFailure(outputs.run),
+  };
 }
 
 /** Says why a program that went on after a lost response has still not recovered. */
@@ -141,15 +162,24 @@ function explainEarlyStop(name: FailureName, verdict: Verdict, runs: Runs): stri
 
 export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { name } = failure;
-  const { run, normal, repeat } = runs;
+  const { run, normal, normals } = runs;
   const { fired, later, probes, hasStruckJce: isJava = false } = run;
-  const missing = findUnfinished(name, runs);
-  const recovery = findRecovery(failure, run, normal);
-  const isUnfinished = missing !== undefined;
-  const verdict = findVerdict(failure, run, { ...runs, isUnfinished, recovery });
-  const unfinished = verdict.result === 'inconclusive' ? undefined : missing;
+  const missingWork = listMissingWork(run, normals);
+  const missing = describeUnfinished(name, run, missingWork);
+  // a server's changes depend on which of its requests were lost
+  const compared = isForServer(runs) ? { hasSecondGrant: run.hasSecondGrant } : run;
+  const isShared = (run.hitSites?.length ?? 0) > 1;
+  const verdict = findVerdict(failure, run, {
+    ...runs,
+    isUnfinished: missing !== undefined,
+    recovery: isShared ? undefined : findRecovery(failure, run, normal),
+    damage: findDamage(compared, normals, missingWork),
+    ...findShownError(name, runs),
+  });
+  const isJudged = verdict.result !== 'inconclusive' && verdict.result !== 'not reached';
+  const unfinished = isJudged ? missing : undefined;
   return {
-    ...describeFailure(name, repeat),
+    ...describeFailure(name, ''),
     ...verdict,
     reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
     ...advise(name, verdict, runs),
@@ -161,18 +191,18 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     unreadPages: fired && run.unreadPages,
     possibleRetry: judgeRepetition(runs),
     later,
-    warning: unfinished ?? findWarning(failure, verdict, runs),
+    warning: unfinished ?? findWarning(name, verdict, runs),
   };
 }
 
-function findWarning(failure: PlannedFailure, verdict: Verdict, runs: Runs): string | undefined {
-  const { unreadPages, hasStruckJce: isJava = false } = runs.run;
+function findWarning(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
+  const { unreadPages, fired, hasStruckJce: isJava = false } = runs.run;
   if (!unreadPages) {
     const lasting = warnOfLastingError(verdict, { isJava }) ?? [];
-    return warnOfRepeatedChanges(failure, runs).concat(lasting).join(' ') || undefined;
+    return warnOfRepeatedChanges(name, runs).concat(lasting).join(' ') || undefined;
   }
-  return verdict.result === 'passed'
-    ? warnOfUnreadPages(failure.call, unreadPages, runs.run)
+  return verdict.result === 'passed' && fired
+    ? warnOfUnreadPages(fired.call, unreadPages, runs.run)
     : undefined;
 }
 

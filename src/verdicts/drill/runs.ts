@@ -1,10 +1,10 @@
 // Runs a drill's command once, without a failure or with one.
-import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import type { Runner } from '../runner/runner.js';
 import { observe, type ObservedRun } from './observed-run.js';
-import { aimsAtPlaces, type DrillPlan } from './plan.js';
+import type { DrillPlan } from './plan.js';
 import { Prober } from './probes/probing.js';
-import { chooseLimit, watchProgress } from './time-limit.js';
+import { chooseLimit, chooseUsualLimit, watchProgress } from './time-limit.js';
 
 export interface Drill extends DrillPlan {
   readonly runner: Runner;
@@ -12,7 +12,9 @@ export interface Drill extends DrillPlan {
 
 type RunOptions = Parameters<Runner['runCaptured']>[1];
 
-export const runNormally = (drill: Drill): Promise<ObservedRun> => runOnce(drill, undefined, {});
+/** @param first the first normal run, which sets the time limit of the others */
+export const runNormally = (drill: Drill, first?: ObservedRun): Promise<ObservedRun> =>
+  runOnce(drill, undefined, { limitMs: first && chooseUsualLimit(first) });
 
 export function runWithFailure(
   drill: Drill,
@@ -29,10 +31,7 @@ async function runOnce(
   defaultLimit: RunOptions,
 ): Promise<ObservedRun> {
   const { runner, programs, timeout } = drill;
-  const request = {
-    programs,
-    drill: { failure, ...(aimsAtPlaces(drill) && { needsEverySite: true }) },
-  };
+  const request = { programs, drill: { failure } };
   if (drill.probe) {
     const prober = new Prober(drill, failure);
     const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });

@@ -1,69 +1,51 @@
-// Chooses a drill's runs from its normal run, and lists what they leave untested. Pure.
-import {
-  FAILURE_NAMES,
-  type FailureName,
-  type PlannedFailure,
-} from '../../protocol/keyspan/drill.js';
-import { nameOwnCall } from './call-names.js';
-import { isWantedCall, planFailure, type Normal } from './failures.js';
+// Chooses the places that a drill is to try, from its normal run. Pure.
+import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill/drill.js';
+import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
+import { isWantedCall, type Normal } from './failures.js';
 import { Places } from './places/places.js';
+import type { FailurePlaces } from './places/run-queue.js';
 import type { KnownSite } from './places/sites.js';
-import { aimsAtPlaces, isSevere, runsOnlyByName, type DrillPlan } from './plan.js';
+import { isForServer, isSevere, type DrillPlan } from './plan.js';
 import type { DrillReport } from './rows.js';
 
-export interface ScheduledRun {
-  readonly failure: PlannedFailure;
-  /** absent if the run hits a call by its number, whatever its key and process */
-  readonly site?: KnownSite;
-}
-
 export interface Schedule {
-  /** a failure has no runs if it does not apply to the command's calls */
-  readonly failures: readonly { places: Places; runs: readonly ScheduledRun[] }[];
-  /** the runs of all failures, in order */
-  readonly runs: readonly PlannedFailure[];
-  readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut' | 'notHit' | 'untestedLists'>;
+  /** a failure has no places if it does not apply to the command's calls */
+  readonly failures: readonly FailurePlaces<Places, KnownSite>[];
+  /** whether the options select any place, even one that the command's own faults occupy */
+  readonly applies: boolean;
+  readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut'>;
 }
 
-function runsWithoutOnly(name: FailureName, { severe }: DrillPlan): boolean {
-  return isSevere(name) ? severe === true : !runsOnlyByName(name);
-}
-
-function planRuns(places: Places, normal: Normal, plan: DrillPlan): ScheduledRun[] {
-  if (!aimsAtPlaces(plan)) {
-    return planFailure(places.failure, normal, plan).map((failure) => ({ failure }));
-  }
+function selectSites(places: Places, plan: DrillPlan): KnownSite[] {
   const named = plan.places?.flatMap((name) => places.findByName(name));
   return [...new Set(named ?? places.sites)]
     .filter(({ call }) => plan.calls === undefined || isWantedCall(call, plan.calls))
-    .flatMap((site) => {
-      const failure = places.planRun(site, plan);
-      return failure ? { failure, site } : [];
-    });
+    .filter((site) => [undefined, 'own-fault'].includes(places.findObstacle(site)));
+}
+
+/**
+ * A program that may stop gets no further than the first place. A server's recovery is measured
+ * from one failure, and a second one could repair what the first has broken.
+ */
+function sharesRuns(name: FailureName, plan: DrillPlan): boolean {
+  if (plan.exhaustive || plan.places || isForServer(plan)) return false;
+  return !allowsStop(name) && !isSevere(name);
 }
 
 export function scheduleRuns(plan: DrillPlan, normal: Normal): Schedule {
-  const names = plan.only ?? FAILURE_NAMES.filter((name) => runsWithoutOnly(name, plan));
+  const names = plan.only ?? FAILURE_NAMES.filter((name) => plan.severe || !isSevere(name));
   const skipped = plan.only ? [] : FAILURE_NAMES.filter((name) => !names.includes(name));
-  const failures = names
-    .map((name) => new Places(name, normal))
-    .map((places) => ({ places, runs: planRuns(places, normal, plan) }));
-  const runs = failures.flatMap((each) => each.runs.map(({ failure }) => failure));
-
   const applies = (name: FailureName): boolean =>
-    planRuns(new Places(name, normal), normal, plan).length > 0;
-  const hitCalls = new Set(runs.map(({ call }) => call));
-  const otherCalls = names
-    .flatMap((name) => planFailure(name, normal, { eachCall: true }))
-    .filter(({ call }) => !hitCalls.has(call))
-    .map(({ call }) => nameOwnCall(call, normal));
-  const lists = skipped.includes('short-pages') ? (normal.lists ?? []) : [];
+    selectSites(new Places(name, normal), plan).length > 0;
+  const failures = names.map((name) => {
+    const places = new Places(name, normal);
+    const sites = selectSites(places, plan).filter((site) => !places.findObstacle(site));
+    return { failure: places, places: places.sort(sites), isShared: sharesRuns(name, plan) };
+  });
   const untested = {
     // a failure that the user has named gets a row instead
     notApplicable: plan.only ? [] : names.filter((name) => !applies(name)),
-    leftOut: skipped.filter(isSevere).filter(applies),
-    notHit: [...new Set(otherCalls)],
-    ...(lists.length > 0 && { untestedLists: lists }),
+    leftOut: skipped.filter(applies),
   };
-  return { failures, runs, untested };
+  return { failures, applies: names.some(applies), untested };
 }

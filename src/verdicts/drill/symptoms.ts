@@ -1,5 +1,5 @@
 // What a program did wrong after a failure, as someone who runs the program sees it.
-import type { FailureName } from '../../protocol/keyspan/drill.js';
+import type { FailureName } from '../../protocol/keyspan/drill/drill.js';
 import type { DrillRow } from './rows.js';
 import { hasNotRecovered } from './verdict.js';
 
@@ -71,8 +71,16 @@ function findSymptom({ result, symptom, probes, failure, run, recovery }: DrillR
   return hasNotRecovered(recovery) ? SYMPTOMS.givesUpSilently : SYMPTOMS.leavesWorkUndone;
 }
 
+const VIOLATIONS: Readonly<Record<NonNullable<DrillRow['violation']>, string>> = {
+  'second grant': 'The program leaves a second grant',
+  'deleted key': 'The program deletes a key that it still needs',
+  'changed state': 'The program makes a change that its normal run does not make',
+  'hidden error': 'The command fails without showing the error',
+};
+
 export function describeSymptom(row: DrillRow): string {
-  return `${findSymptom(row).title} when ${row.description}`;
+  const title = row.violation ? VIOLATIONS[row.violation] : findSymptom(row).title;
+  return `${title} when ${row.description}`;
 }
 
 /** Advises someone who runs the program, but did not write it. */

@@ -1,7 +1,7 @@
 // When a run of a drill has hung.
 import { sum } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DrillObservation, PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { DrillObservation, PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { ObservedRun } from './observed-run.js';
 import { takesDuration } from './plan.js';
@@ -11,8 +11,12 @@ const BUSY_CALLS_MIN = 1_000;
 /** in each second. A program that pauses between its attempts makes fewer */
 const BUSY_RATE_MIN = 100;
 
-export function chooseLimit({ name, ms = 0 }: PlannedFailure, normal: ObservedRun): number {
-  const usual = LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
+export const chooseUsualLimit = (normal: ObservedRun): number =>
+  LIMITS.drill_slowdown_factor * normal.ms + LIMITS.drill_grace_ms;
+
+export function chooseLimit(failure: PlannedFailure, normal: ObservedRun): number {
+  const { name, ms = 0, targets } = failure;
+  const usual = chooseUsualLimit(normal) + (targets.length - 1) * LIMITS.drill_place_grace_ms;
   // a program that doubles its pauses may sleep for as long again as the outage has lasted
   return takesDuration(name) ? usual + 2 * ms : usual;
 }

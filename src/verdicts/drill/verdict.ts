@@ -1,11 +1,13 @@
 // Decides what one run of a drill has shown (docs/guides/drill-your-program.md).
-import type { PlannedFailure } from '../../protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
+import { allowsStop, nameStoppingError } from '../../protocol/keyspan/drill/drill-errors.js';
 import { countSuccesses } from './comparison.js';
+import type { Damage } from './judge/damage.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probes/probing.js';
 import { judgeRecovery, type Recovery } from './recovery.js';
-import { hasIgnoredList, hasOnlyOnePage } from './unread-pages.js';
+import { hasIgnoredList, hasOnlyOnePage } from './judge/unread-pages.js';
 
 export interface Verdict {
   readonly result: 'passed' | 'failed' | 'hung' | 'not reached' | 'inconclusive';
@@ -13,6 +15,10 @@ export interface Verdict {
   readonly recovery?: Recovery | undefined;
   /** what the reader needs to know to understand the result */
   readonly reason?: string | undefined;
+  /** set if it has passed with an exit code other than 0, because it has shown the error */
+  readonly stoppedCleanly?: true | undefined;
+  /** the rule by which it has failed, unless its exit code or its missing work says that */
+  readonly violation?: Damage['violation'] | 'hidden error' | undefined;
   /** names what `reason` or a row's advice says in words. Saved reports do not have it */
   readonly symptom?: 'server exits' | 'fails after recovering' | undefined;
 }
@@ -20,6 +26,13 @@ export interface Verdict {
 interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly isUnfinished: boolean;
   readonly recovery: Recovery | undefined;
+  readonly damage?: Damage | undefined;
+  /** whether the command's output shows the injected error */
+  readonly showsError?: boolean;
+  /** whether its test runner may have left the error out */
+  readonly isTerse?: boolean;
+  /** whether requests at the failure's place fail in the normal run too */
+  readonly expectsErrors?: boolean;
 }
 
 /** A command that ends just after an outage has had no chance to try again. */
@@ -40,34 +53,74 @@ const STILL_WAITING =
   'The command ended while the program may still have been waiting for the answer. ' +
   'Let it send requests for longer than the time limit of that program.';
 
+const NEVER_LOOKED =
+  'The command never read the state, so it could not notice the failure. Let it wait for the ' +
+  'operation to end.';
+const EXPECTED_ERROR =
+  'Such requests fail in the normal run too, so a test may only have expected another error. Let ' +
+  'the command print the error that it gets.';
+const TERSE_TEST =
+  'A test failed without showing the error. The program may have hidden it, or the test may not ' +
+  'print it. Let the test check and print the error first, and run pytest without --tb=no.';
+
 export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
   const { name, ms = 0 } = failure;
-  if (!run.fired) return { result: 'not reached' };
+  const { fired } = run;
+  if (!fired) return { result: 'not reached' };
+  // a request that is refused anyway, or that has nothing to do, begins no slow operation
+  if (allowsStop(name) && fired.error !== nameStoppingError(name, fired.call))
+    return { result: 'not reached' };
   if (run.unansweredRequest === 'overdue') {
     const reason = `It was still waiting after ${ms / 1_000} s, so Keyspan closed the connection.`;
     return { result: 'hung', reason };
   }
-  if (name === 'short-pages' && hasOnlyOnePage(failure.call)) return { result: 'passed' };
+  if (name === 'short-pages' && run.hitSites?.every(({ call }) => hasOnlyOnePage(call)))
+    return { result: 'passed' };
   if (hasIgnoredList(run.unreadPages) && !run.isHung) return { result: 'failed' };
-  if (run.probes) return judgeProbes(run, run.probes, demands);
+  if (demands.damage && !run.isHung) return { result: 'failed', ...demands.damage };
+  // no program can complete a request that is refused
+  const strict = demands.strict && !allowsStop(name);
+  if (run.probes) return judgeProbes(run, run.probes, { ...demands, strict });
   if (name === 'kms-away') return judgeOutage(failure, run, demands);
-  return judgeExit(failure, run, demands);
+  if (allowsStop(name) && !demands.mustRecover) return judgeStop(failure, run, demands);
+  return judgeExit(failure, run, { ...demands, strict });
+}
+
+/** A program may handle such a failure, or stop and say why. */
+function judgeStop({ name }: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
+  if (run.isHung) return { result: 'hung' };
+  if (run.code === 0) {
+    if (!demands.isUnfinished) return { result: 'passed' };
+    const isAware = name === 'request-refused' || run.hasReadState;
+    return isAware ? { result: 'failed' } : { result: 'inconclusive', reason: NEVER_LOOKED };
+  }
+  if (demands.showsError) return { result: 'passed', stoppedCleanly: true };
+  if (demands.expectsErrors) return { result: 'inconclusive', reason: EXPECTED_ERROR };
+  if (demands.isTerse) return { result: 'inconclusive', reason: TERSE_TEST };
+  return { result: 'failed', violation: 'hidden error' };
 }
 
 function judgeExit(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
-  const { recovery, strict, isUnfinished, mustRecover } = demands;
+  const { recovery, isUnfinished, mustRecover } = demands;
   if (run.unansweredRequest === 'waiting' && run.code === 0) {
     return { result: 'inconclusive', reason: STILL_WAITING };
   }
   if (run.isHung) return { result: 'hung', recovery };
   if (run.code !== 0) return { result: 'failed', recovery };
+  if (mustRecover) return judgeServer(failure, run, demands);
+  if (isUnfinished) return { result: 'failed', recovery };
+  // it has done all its work, so it had no need to repeat a read
+  return { result: 'passed', recovery: hasNotRecovered(recovery) ? undefined : recovery };
+}
 
-  const result = strict && isUnfinished ? 'failed' : 'passed';
-  if (!hasNotRecovered(recovery)) return { result, recovery };
+/** Judges a server by its calls. It may lose the requests that the failure hits. */
+function judgeServer(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
+  const { recovery, strict, isUnfinished } = demands;
+  if (!hasNotRecovered(recovery))
+    return { result: strict && isUnfinished ? 'failed' : 'passed', recovery };
   // kms-hangs holds only one request, so a program can recover before that failure has ended
   const hadNoTime = failure.name !== 'kms-hangs' && hasEndedEarly(failure, run);
-  const reason = hadNoTime ? ENDED_EARLY : undefined;
-  return { result: mustRecover ? 'failed' : result, recovery, reason };
+  return { result: 'failed', recovery, reason: hadNoTime ? ENDED_EARLY : undefined };
 }
 
 function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: Demands): Verdict {
@@ -110,7 +163,7 @@ export function findRecovery(
  * keys of the normal run's 20 needs no more, but one that has made 4 must go on creating keys.
  */
 function hasNoChangeLeft(call: string, run: ObservedRun, normal: ObservedRun): boolean {
-  const made = countSuccesses(run.completed, call) + 1;
+  const made = countSuccesses(run.completed, call);
   return run.hasContinued && made >= countSuccesses(normal.completed, call);
 }
 

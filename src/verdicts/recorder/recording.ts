@@ -198,11 +198,10 @@ export class Recording {
     const { drill: request, folder } = this.#plan;
     if (!request || isShared || !injection || injection.faults.drill) return undefined;
     const { faults, hsms } = injection;
-    // all installations of a run wait for the same call, and the first one to get it fails it
-    const claim = (): boolean =>
+    // all installations of a run wait for the same calls, and the first one to get each fails it
+    const claim = (target: number): boolean =>
       folder === undefined ||
-      tryOr(() => createExclusively(join(folder, 'struck'), '', { flush: false }), false);
-    const seesEveryCall = request.needsEverySite === true;
+      tryOr(() => createExclusively(join(folder, `hit-${target}`), '', { flush: false }), false);
     const drill = new code.DrillRun(request.failure, {
       hsms,
       events,
@@ -210,11 +209,9 @@ export class Recording {
       tests,
       programs: this.#programs,
       folder,
-      findKmsKeys: () => faults.kmsKeys,
-      seesEveryCall,
+      findKms: () => faults.kmsResources,
     });
-    const noteCall = (call: FinishedCall): void => drill.sites.finish(call);
-    this.#stops.push(seesEveryCall ? tracer.listen(noteCall) : tracer.overhear(noteCall));
+    this.#stops.push(tracer.listen((call) => drill.sites.finish(call)));
     faults.drill = drill;
     this.#stops.push(() => {
       faults.drill = undefined;
@@ -229,7 +226,7 @@ export class Recording {
     const { slowSteps } = this.#requests;
     const isUsed = findEvidence(record).hasCalls || this.#requests.hasProgramRequests;
     const isUnreached = this.#plan.drill !== undefined && !this.#drill && isUsed;
-    const lost = this.#check ? tracer.unseen - this.#before.unseen : 0;
+    const lost = (this.#check ?? this.#drill) ? tracer.unseen - this.#before.unseen : 0;
     const missed = this.#drill ? tracer.unanswered - this.#before.unanswered : 0;
     const notes = this.#requests.omittedNotes + (this.#check?.omittedNotes ?? 0);
     return [

@@ -1,8 +1,8 @@
 // Adds the records of a command's other installations to that of its own. Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill.js';
-import { toSiteId } from '../../protocol/keyspan/drill-sites.js';
+import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill/drill.js';
+import { toSiteId } from '../../protocol/keyspan/drill/drill-sites.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
@@ -171,10 +171,12 @@ const mergePermissions = (all: Parts<UsedPermissions>): UsedPermissions => ({
 });
 
 function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
-  const injected = all.find(({ fired }) => fired) ?? all[0];
+  const hit = all.filter(({ fired }) => fired);
+  const [injected = all[0]] = hit.toSorted((a, b) => (a.firedAtMs ?? 0) - (b.firedAtMs ?? 0));
   const later = injected.fired ? all.filter((one) => one.beganAtMs > injected.lastCallAtMs) : [];
   const { firedAtMs = Infinity } = injected;
   const used = all.filter(({ lastCallAtMs }) => lastCallAtMs > 0);
+  const hitSites = hit.flatMap((observation) => observation.hitSites ?? []);
   return {
     ...injected,
     calls: sumCounts(all.map((one) => one.calls)),
@@ -183,6 +185,11 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       Math.max,
     ),
     completed: sumCounts(all.map((one) => one.completed)),
+    cleanUps: sumCounts(all.map(({ cleanUps = {} }) => cleanUps)),
+    // nothing in the other installations is older than the run
+    resources: all[0].resources,
+    hasSecondGrant: all.some(({ hasSecondGrant }) => hasSecondGrant),
+    hitSites: [...new Map(hitSites.map((site) => [toSiteId(site), site])).values()],
     added: sumCounts(all.map((one) => ({ ...one.added }))),
     timeline: used.length === 1 ? used[0]?.timeline : undefined,
     processes: sum(all.map((one) => one.processes)),
@@ -196,9 +203,8 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       all.flatMap(({ firstUses = [] }) => firstUses),
       toSiteId,
     ),
-    keyStoreUse: all.find((one) => one.keyStoreUse)?.keyStoreUse,
-    newResourceUse: all.find((one) => one.newResourceUse)?.newResourceUse,
     lists: unite(all.map(({ lists = [] }) => lists)),
+    kitLists: unite(all.map(({ kitLists = [] }) => kitLists)),
     unreadPages:
       injected.unreadPages &&
       (sumCounts(all.map((one) => ({ ...one.unreadPages }))) as Counts & UnreadPages),

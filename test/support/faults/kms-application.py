@@ -28,11 +28,13 @@ def patiently(call, **params):
 
 kms = connect()
 # fails if the previous run's key is still there
-assert kms.list_keys()["Keys"] == []
+assert kms.get_paginator("list_keys").paginate().build_full_result()["Keys"] == []
 key = kms.create_key()["KeyMetadata"]["Arn"]
 for _ in range(4):
     patiently(kms.encrypt, KeyId=key, Plaintext=b"hello")
-grant = kms.create_grant(KeyId=key, GranteePrincipal="arn:aws:iam::111122223333:user/alice", Operations=["Encrypt"])
+grant = kms.create_grant(
+    KeyId=key, Name="alice", GranteePrincipal="arn:aws:iam::111122223333:user/alice", Operations=["Encrypt"]
+)
 tokens = [grant["GrantToken"]] if sys.argv[2:] != ["without-token"] else []
 alice = connect(aws_access_key_id="AKIDALICE", aws_secret_access_key="alice-of-the-tests")
 alice.encrypt(KeyId=key, Plaintext=b"hello", GrantTokens=tokens)

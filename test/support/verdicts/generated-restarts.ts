@@ -15,7 +15,7 @@ const DELETE = 'keyspan down --delete --yes';
 const LEAVE_RUNNING = 'true';
 
 const PRINT_SETTINGS = `keyspan status --json | jq -c '[(.cluster.hsms | length),
-  .endpoints.metrics != null, (.settings | .enforce, .auth, .grantDelayMs)]'`;
+  .endpoints.metrics != null, (.settings | .enforce == true, .auth, .grantDelayMs)]'`;
 
 const start = fc.record({
   up: fc.oneof(fc.constant(PLAIN_UP), fc.constantFrom(...OTHER_UPS)),

@@ -1,6 +1,6 @@
 // Small programs that handle every failure, except at one place.
 import * as fc from 'fast-check';
-import type { FailureName } from '../../../src/protocol/keyspan/drill.js';
+import type { FailureName } from '../../../src/protocol/keyspan/drill/drill.js';
 
 export const KEY_NAMES = ['orders', 'invoices', 'audit'] as const;
 

@@ -17,7 +17,7 @@ test.each([
   const path = join(temporaryDirectory(), 'baseline.json');
   const rows = [row('kms:Decrypt', 'passed'), row('kms:Sign', 'failed')];
   writeFileSync(path, JSON.stringify({ version: 1, rows, ...fields }));
-  const { accepts } = readDrillBaseline(path);
+  const accepts = readDrillBaseline(path);
   const calls = ['kms:GenerateDataKey', 'kms:Encapsulate', 'kms:Decrypt', 'kms:Sign'];
   expect(calls.filter((call) => accepts(row(call, 'failed')))).toEqual(['kms:Sign']);
 });
@@ -27,7 +27,7 @@ test('a baseline does not accept a server that now exits', () => {
   const failed = row('kms:Sign', 'failed');
   writeFileSync(path, JSON.stringify({ version: 1, rows: [failed], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).accepts)).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([true, false]);
 });
 
 test("a released version's baseline accepts only a server that still exits", () => {
@@ -36,23 +36,33 @@ test("a released version's baseline accepts only a server that still exits", () 
   const saved = { ...failed, reason: 'The server exited.' };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).accepts)).toEqual([false, true]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([false, true]);
 });
 
 test.each([
-  [{ first: 1, later: 1 }, undefined],
-  [{ first: 0, second: 1 }, undefined],
-  [{ first: 2 }, 'at an empty page of ListKeys 2 times, but the baseline has only 1'],
-  [{ first: 1, second: 1 }, 'at an empty page of ListKeys 2 times, but the baseline has only 1'],
-  [{ first: 1, later: 2 }, 'before the last page of ListKeys 3 times, but the baseline has only 2'],
-])("0.14.0's baseline accepts the unread pages %j, and warns if they are more", (counts, text) => {
+  [{ first: 1, later: 1 }, true],
+  [{ first: 0, second: 1 }, true],
+  [{ first: 2 }, false],
+  [{ first: 1, second: 1 }, false],
+  [{ first: 1, later: 2 }, false],
+])("0.14.0's baseline accepts the unread pages %j: %s", (counts, isAccepted) => {
   const path = join(temporaryDirectory(), 'baseline.json');
   const failed = { ...row('kms:ListKeys', 'failed'), failure: 'short-pages' };
   const saved = { ...failed, unreadPages: { first: 1, firstOfOne: 0, later: 1 } };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
   const unreadPages = { firstOfOne: 0, second: 0, later: 0, ...counts };
-  const { accepts, addWarning } = readDrillBaseline(path);
-  expect(accepts({ ...failed, unreadPages })).toBe(true);
-  const { warning } = addWarning({ ...failed, unreadPages, accepted: true });
-  expect(warning ?? '').toMatch(text ?? /^$/);
+  expect(readDrillBaseline(path)({ ...failed, unreadPages })).toBe(isAccepted);
+});
+
+test.each([
+  ['its own place', { hitAt: 'Sign with alias/a in job' }, true],
+  ['another place', { hitAt: 'Sign with alias/b in job' }, false],
+  ['only the call', { hitAt: 'Sign' }, true],
+  ['another violation', { place: 'Sign with alias/a in job', violation: 'hidden error' }, false],
+])('a saved row that names %s is matched rightly', (_, fields, isAccepted) => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const failed = { ...row('kms:Sign', 'failed'), injected: { call: 'kms:Sign', nth: 3 } };
+  writeFileSync(path, JSON.stringify({ version: 1, rows: [{ ...failed, ...fields }] }));
+  const hitPlace = { name: 'Sign with alias/a in job', isOnlyPlaceAt: (nth) => nth === 3 };
+  expect(readDrillBaseline(path)({ ...failed, hitPlace })).toBe(isAccepted);
 });

@@ -18,16 +18,15 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
 const RANDOM = `${TOOL} --generate-random 1 -o /dev/null`;
 
-test('a command that gives up is marked, fails with --strict, and a baseline accepts that', async () => {
+test('a command that gives up fails, and a baseline accepts that', async () => {
   const script = `${RANDOM} || echo gave up; ${TOOL} --list-objects`;
-  const lenient = await drill('--only session-lost', script);
-  expect(lenient.code).toBe(0);
-  expect(lenient.stdout).toMatch(/passed, but UNFINISHED[^]*never completed[^]*gave up/);
+  const options = '--only session-lost --call C_GenerateRandom';
+  const { code, stdout, report, file } = await drill(options, script);
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/FAILED, unfinished[^]*never completed[^]*gave up/);
   // the second program's calls are not a recovery
-  expect(lenient.report.rows[0]?.later.map(({ call }) => call)).not.toContain('C_OpenSession');
-  const strict = await drill('--only session-lost --strict', script);
-  expect(strict).toMatchObject({ code: 1, report: { rows: [{ result: 'failed' }] } });
-  const accepted = await drill(`--only session-lost --strict --baseline ${strict.file}`, script);
+  expect(report.rows[0]?.later.map(({ call }) => call)).not.toContain('C_OpenSession');
+  const accepted = await drill(`${options} --baseline ${file}`, script);
   expect(accepted).toMatchObject({ code: 0, report: { rows: [{ accepted: true }] } });
 }, 120_000);
 
@@ -37,9 +36,8 @@ test('a baseline accepts only a row that fails in the same way', async () => {
   const options = `--only session-lost --baseline ${before.file}`;
   const crashed = await drill(options, `${RANDOM} || kill -KILL $$`);
   expect(crashed).toMatchObject({ code: 1, report: { rows: [{ run: { signal: 'SIGKILL' } }] } });
-  const accepts = readDrillBaseline(before.file).accepts;
   const rows = before.report.rows.flatMap((row) => [row, { ...row, result: 'hung' as const }]);
-  expect(rows.map(accepts)).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(before.file))).toEqual([true, false]);
 }, 120_000);
 
 test('--strict fails the rows that were not reached', async () => {
@@ -48,7 +46,7 @@ test('--strict fails the rows that were not reached', async () => {
   const { code, stdout, file } = await drill('--only session-lost,login-lost --strict', script);
   expect(code).toBe(1);
   expect(stdout).toContain('not reached, which --strict fails');
-  expect(readReport(file).rows.map(readDrillBaseline(file).accepts)).toEqual([false, true]);
+  expect(readReport(file).rows.map(readDrillBaseline(file))).toEqual([false, true]);
 });
 
 test.each([
@@ -57,7 +55,7 @@ test.each([
 ])('a program that reconnects and %s its handle has %s', async (habit, result) => {
   const program = packageFile('test/support/pkcs11/p11-reconnect.cjs');
   const script = `node ${program} "$KEYSPAN_PKCS11_MODULE" "$KEYSPAN_P11_PIN" ${habit}`;
-  const { report, stdout } = await drill('--only session-lost', script);
+  const { report, stdout } = await drill('--only session-lost --call C_Encrypt', script);
   expect(report.rows, stdout).toMatchObject([{ result }]);
 });
 
@@ -75,8 +73,8 @@ test('a script that repeats its program has finished', async () => {
 test('a failed row shows its own program and the output around the failure', async () => {
   const script = `seq 100; sleep 0.2; ${curlKms('GenerateRandom', '{"NumberOfBytes":1}')}; code=$?
     echo "curl said $code"; ${curlKms('ListKeys', '{}')}; seq 200 300; exit $code`;
-  const { stdout, report } = await drill('--only kms-internal-error', script);
-  expect(report).toMatchObject({ rows: [{ result: 'failed', later: [] }], notHit: ['ListKeys'] });
+  const { stdout, report } = await drill('--only kms-internal-error --call GenerateRandom', script);
+  expect(report.rows).toMatchObject([{ result: 'failed', later: [] }]);
   expect(stdout).toMatch(
     / 100\n.*injected here.*\n +curl said 22\n[^]* 300\n +The whole output is in/,
   );
@@ -84,14 +82,13 @@ test('a failed row shows its own program and the output around the failure', asy
   expect(whole.split('\n')).toHaveLength(203);
 });
 
-test('--each-call hits the rare calls too', async () => {
-  const script = `${RANDOM} && ${RANDOM} && ${TOOL} --list-objects`;
-  const { report } = await drill('--only session-lost --each-call', script);
+test('a plain drill hits the rare calls too', async () => {
+  const script = `${RANDOM} && ${TOOL} --list-objects`;
+  const { report } = await drill('--only session-lost', script);
   const calls = report.rows.map(({ injected }) => injected?.call);
   expect(calls).toEqual(['C_GenerateRandom', 'C_FindObjectsInit']);
-  expect(report.notHit).toEqual([]);
   expect(report.rows[1]?.repeat).toMatch(
-    /^keyspan drill --only session-lost --call C_FindObjectsInit --hsms/,
+    /^keyspan drill --only session-lost --place 'C_FindObjectsInit .*' --hsms/,
   );
 }, 120_000);
 
@@ -140,9 +137,9 @@ test("a row of the JCE provider is in Java's terms", () => {
 });
 
 test('the command that repeats a row drops the selection and the reports', () => {
-  const argv = 'drill --each-call --strict --only=hsm-dies --report r --hsms 1 make'.split(' ');
-  expect(formatRepetition({ name: 'hsm-dies', call: 'C_Sign' }, { argv, command: ['make'] })).toBe(
-    'keyspan drill --only hsm-dies --call C_Sign --strict --hsms 1 -- make',
+  const argv = 'drill --exhaustive --strict --only=hsm-dies --report r --hsms 1 make'.split(' ');
+  expect(formatRepetition({ name: 'hsm-dies', place: 'C_Sign' }, { argv, command: ['make'] })).toBe(
+    'keyspan drill --only hsm-dies --place C_Sign --strict --hsms 1 -- make',
   );
 });
 

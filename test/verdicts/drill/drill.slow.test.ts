@@ -78,7 +78,11 @@ test(
 test(
   'an HSM takes the session keys of a Python program with it, unless it creates them again',
   async () => {
-    const naive = await drill('--hsms 2 --only=hsm-dies', [PYTHON, APPLICATION, 'naive']);
+    const naive = await drill('--hsms 2 --only=hsm-dies --call C_Sign', [
+      PYTHON,
+      APPLICATION,
+      'naive',
+    ]);
     expect(naive.results).toEqual([expect.stringMatching(/^hsm-dies C_Sign CKR_\w+ failed$/)]);
     const env = {
       ...prepareToken(temporaryDirectory()),
@@ -88,8 +92,8 @@ test(
     const options = '--hsms 2 --softhsm --only=hsm-dies,login-lost,response-lost';
     const careful = await drill(options, command, env);
     expect(careful.results).toEqual([
-      expect.stringMatching(/^hsm-dies C_Sign CKR_\w+ passed$/),
-      'login-lost C_Sign CKR_USER_NOT_LOGGED_IN passed',
+      expect.stringMatching(/^hsm-dies C_\w+ .*passed$/),
+      expect.stringMatching(/^login-lost C_\w+ CKR_USER_NOT_LOGGED_IN passed$/),
       'response-lost C_GenerateKeyPair CKR_DEVICE_ERROR passed',
     ]);
     expect(careful.code).toBe(0);
@@ -130,7 +134,7 @@ test(
     writeFileSync(join(folder, 'Signer.java'), JAVA);
     const env = { ...process.env, JAVA_TOOL_OPTIONS: javaOptions() };
     execFileSync('javac', ['Signer.java'], { cwd: folder, env, stdio: 'pipe' });
-    const options = '--hsms 1 --only=cloudhsm-throttles,login-lost,hsms-away';
+    const options = '--hsms 1 --only=cloudhsm-throttles,login-lost,hsms-away --call C_Sign';
     const { results, report } = await drill(options, ['java', '-cp', folder, 'Signer'], env);
     expect(results).toEqual([
       'cloudhsm-throttles C_Sign CKR_FUNCTION_FAILED passed',
@@ -158,17 +162,19 @@ test(
         ...program,
         ...words,
       ]);
-    const rows = [
-      'kms-throttles kms:Encrypt ThrottlingException',
-      'kms-internal-error kms:Encrypt KMSInternalException',
-      'response-lost kms:CreateKey no response',
-      'not-yet-visible kms:Encrypt NotFoundException',
-    ];
     const naive = await run(['naive']);
-    expect(naive.results).toEqual(rows.map((row) => `${row} failed`));
+    expect(naive.results).toEqual(
+      expect.arrayContaining([
+        'kms-throttles kms:ListKeys ThrottlingException failed',
+        'kms-throttles kms:Encrypt ThrottlingException failed',
+        'kms-internal-error kms:Encrypt KMSInternalException failed',
+        'response-lost kms:CreateKey no response failed',
+        'not-yet-visible kms:Encrypt NotFoundException failed',
+      ]),
+    );
     expect(naive.report.notApplicable).toContain('session-lost');
     const careful = await run(['careful']);
-    expect(careful.results).toEqual(rows.map((row) => `${row} passed`));
+    expect(careful.code, careful.stdout).toBe(0);
     expect(careful.stdout).toContain('repeated kms:CreateKey, which may have left a second key');
     const { stdout } = await run(['careful', 'without-token'], '--only=not-yet-visible');
     expect(stdout).toContain('AccessDeniedException');
@@ -210,7 +216,7 @@ test(
     ]);
     expect(code).toBe(1);
     expect(stdout).toContain('HUNG, stopped after');
-    expect(readdirSync(logs as string)).toEqual(['kms-internal-error']);
+    expect(readdirSync(logs as string)).toEqual(['kms-internal-error-1']);
     const read = `import sys, xml.etree.ElementTree as t
 print([[part.tag for part in case] for case in t.parse(sys.argv[1]).iter("testcase")])`;
     expect(execFileSync(PYTHON, ['-c', read, junit as string], { encoding: 'utf8' })).toBe(

@@ -23,7 +23,8 @@ test.each(sample(sampleDrills(COUNT, fuzzSeed()), 8))(
     const script = `[ -e ${made} ] || for key in 0 1 2; do ${CREATE} --label key$key; done
       touch ${made}; exec ${SERVER} ${findModuleLibrary()} '${JSON.stringify(design)}' ${answers}`;
     const options = `--must-recover --only ${failure} --program node`;
-    const { code, stdout, report } = await drill(options, script);
+    const place = ['--place', 'C_Sign with key0 in node server.mjs'];
+    const { code, stdout, report } = await drill(options, script, ...place);
     const answered = JSON.parse(readFileSync(answers, 'utf8')) as boolean[];
     const shown = answered.map((isAnswered) => (isAnswered ? '.' : 'X')).join('');
     const context = `${JSON.stringify(design)}\n${shown}\n${stdout}`;

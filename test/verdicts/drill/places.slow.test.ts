@@ -31,7 +31,10 @@ async function drill(options: string[], command: string[], env?: NodeJS.ProcessE
 }
 
 const listFailedPlaces = ({ rows }: DrillReport) =>
-  rows.filter(({ result }) => result !== 'passed').map(({ place }) => place);
+  rows
+    .filter(({ result }) => result !== 'passed')
+    .map(({ place }) => place)
+    .sort();
 
 const RETRY = `const retry = async (request, isHandled = () => true) => {
     for (let left = 100; ; left -= 1) {
@@ -90,25 +93,18 @@ test('a row is repeated, and accepted, only at its own place', MANY_STEPS, async
   const run = (broken: string, ...options: string[]) =>
     drill([...ONLY, ...options], command, { BROKEN: broken });
 
-  const plain = await run('invoices');
-  expect(plain.code).toBe(0);
-  expect(plain.stdout).toContain(
-    'Tried 1 of 2 places (a failure, a call, its key and its process). ' +
-      'keyspan drill --exhaustive tries each.\n' +
-      '  Not tried with kms-throttles: Encrypt (alias/invoices in node app.cjs).\n',
-  );
-
   const place = 'Encrypt with alias/invoices in node app.cjs';
-  const { file, report } = await run('invoices', '--exhaustive');
-  expect(report.rows[1]!.repeat).toContain(`drill --only kms-throttles --place '${place}' --hsms`);
-  expect(report.rows[1]!.repeat).not.toContain('--exhaustive');
+  const { file, report } = await run('invoices');
+  expect(listFailedPlaces(report)).toEqual([place]);
+  expect(report.rows[0]!.repeat).toContain(`drill --only kms-throttles --place '${place}' --hsms`);
   const repeated = await run('invoices', '--place', place, '--baseline', file);
   expect([repeated.code, repeated.report.rows]).toMatchObject([0, [{ place, accepted: true }]]);
 
   const worse = await run('orders invoices', '--baseline', file);
-  expect([worse.code, worse.report.rows[0]!.accepted]).toEqual([1, undefined]);
-  const both = await run('orders invoices', '--exhaustive', '--baseline', worse.file);
-  expect(both.report.rows.map(({ accepted }) => accepted)).toEqual([true, undefined]);
+  expect([worse.code, worse.report.rows.map(({ accepted }) => accepted)]).toEqual([
+    1,
+    [undefined, true],
+  ]);
   expect((await run('', '--place', 'Encrypt')).stdout).toContain('applies at "Encrypt"');
 });
 
@@ -125,11 +121,9 @@ test(
     }
     await retry(() => kms.decrypt({ CiphertextBlob: ciphertexts[1] }));
     await kms.decrypt({ CiphertextBlob: ciphertexts[0] });`);
-    const plain = await drill(['--only', 'not-yet-visible'], command);
-    expect([plain.code, plain.report.untried]).toMatchObject([0, [{ key: 'new key 2' }]]);
-    const hidden = await drill(['--exhaustive', '--only', 'not-yet-visible'], command);
+    const hidden = await drill(['--only', 'not-yet-visible'], command);
     expect(listFailedPlaces(hidden.report)).toEqual(['Encrypt with new key 2 in node app.cjs']);
-    const options = ['--exhaustive', '--only', 'kms-throttles', '--call', 'Decrypt'];
+    const options = ['--only', 'kms-throttles', '--call', 'Decrypt'];
     const { report } = await drill(options, command);
     expect(listFailedPlaces(report)).toEqual(['Decrypt with created key 1 in node app.cjs']);
   },
@@ -151,10 +145,10 @@ test('keys differ by their region, and by the source of a ReEncrypt', MANY_STEPS
       await retry(describe, () => region === 'eu-west-1');
     }`);
   const calls = ['--call', 'ReEncrypt', '--call', 'DescribeKey'];
-  const { report } = await drill(['--exhaustive', '--only', 'kms-throttles', ...calls], command);
+  const { report } = await drill(['--only', 'kms-throttles', ...calls], command);
   expect(listFailedPlaces(report)).toEqual([
-    'ReEncrypt with alias/invoices to alias/audit in node app.cjs',
     'DescribeKey with alias/mail #2 in node app.cjs',
+    'ReEncrypt with alias/invoices to alias/audit in node app.cjs',
   ]);
 });
 
@@ -174,7 +168,7 @@ test(
     expect([code, report.untried, report.rows.map(({ place }) => place)]).toEqual([
       0,
       [],
-      ['orders', 'invoices'].map((name) => `DescribeKey with alias/${name} in node app.cjs`),
+      ['invoices', 'orders'].map((name) => `DescribeKey with alias/${name} in node app.cjs`),
     ]);
   },
 );
@@ -197,7 +191,7 @@ test('calls and lists that no failure can hit stay untried', async () => {
       { failure: 'short-pages', call: 's3:ListObjectsV2', reason: 'no-failure' },
     ],
   ]);
-  expect(stdout).toContain('Lists that short-pages cannot test yet: s3:ListObjectsV2.');
+  expect(stdout).toContain('s3:HeadBucket, s3:ListObjectsV2, which no failure can hit');
 });
 
 /** Signs with two keys, and reads their labels. `BROKEN` names the step that is not repeated. */
@@ -259,16 +253,12 @@ test.each(["Keyspan's module", 'SoftHSM2'])(
     const own = isWatched ? { ...prepareToken(folder), LIBRARY: findModuleLibrary() } : {};
     const options = isWatched ? PKCS11_CALLS : [...PKCS11_CALLS, '--token', 'test:1234'];
     const env = { ...own, BROKEN: 'sign invoices, read orders' };
-    const { report } = await drill(['--exhaustive', ...options], [process.execPath, path], env);
-    expect(report.rows).toHaveLength(4);
-    expect(listFailedPlaces(report)).toEqual([
-      'C_Sign with invoices in node sign.cjs',
-      'C_GetAttributeValue with orders in node sign.cjs',
-    ]);
-
-    const plain = await drill(options.toSpliced(4, 2), [process.execPath, path], env);
-    const other = isWatched ? { reason: 'unseen' } : { key: 'invoices', reason: 'no-run' };
-    const untried = plain.report.untried.filter(({ call }) => call === 'C_Sign');
-    expect([plain.code, untried]).toMatchObject([0, [other]]);
+    for (const mode of [['--exhaustive'], []]) {
+      const { report } = await drill([...mode, ...options], [process.execPath, path], env);
+      expect(listFailedPlaces(report)).toEqual([
+        'C_GetAttributeValue with orders in node sign.cjs',
+        'C_Sign with invoices in node sign.cjs',
+      ]);
+    }
   },
 );

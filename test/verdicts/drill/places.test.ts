@@ -4,9 +4,11 @@ import { randomUUID } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ApplicationCall, KmsKeyName } from '../../../src/core/faults/application-faults.js';
-import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
-import { formatCoverage } from '../../../src/verdicts/drill/places/coverage-text.js';
+import type { PlannedFailure } from '../../../src/protocol/keyspan/drill/drill.js';
+import { formatUntried } from '../../../src/verdicts/drill/places/coverage-text.js';
 import { Coverage } from '../../../src/verdicts/drill/places/coverage.js';
+import { describePlace, locateHits } from '../../../src/verdicts/drill/places/hits.js';
+import { RunQueue } from '../../../src/verdicts/drill/places/run-queue.js';
 import type { DrillPlan } from '../../../src/verdicts/drill/plan.js';
 import { scheduleRuns } from '../../../src/verdicts/drill/schedule.js';
 import { DrillRun } from '../../../src/verdicts/recorder/drills/drill-run.js';
@@ -25,8 +27,11 @@ const PARTS = {
   tests: { findName: () => undefined, hasSeenAny: false },
   claim: () => true,
   folder: undefined,
-  findKmsKeys: () => ({ nameKey: ({ params }) => params as KmsKeyName }),
-  seesEveryCall: false,
+  findKms: () => ({
+    revision: 0,
+    findResources: () => ({ keys: [] }),
+    nameKey: ({ params }) => params as KmsKeyName,
+  }),
 } satisfies ConstructorParameters<typeof DrillRun>[1];
 
 /** Runs a program that repeats each failed call, and lists the steps that got the failure. */
@@ -56,35 +61,22 @@ function drill(program: Program, plan: DrillPlan) {
   const normal = simulate(program);
   const { failures } = scheduleRuns(plan, normal);
   const coverage = new Coverage(
-    failures.map(({ places }) => places),
+    failures.map(({ failure }) => failure),
     normal,
   );
-  const rows = failures.flatMap(({ places, runs }) =>
-    runs.map(({ failure, site }) => {
-      const run = simulate(program, failure);
-      const place = coverage.noteRun(places, site, { ...run, isConclusive: true })?.name;
-      return { failure: failure.name, place, hit: run.hit };
-    }),
-  );
+  const queue = new RunQueue(failures);
+  const rows = [];
+  for (let batch = queue.take(); batch; batch = queue.take()) {
+    const { failure: places, places: planned } = batch;
+    const run = simulate(program, places.planRun(planned, plan));
+    const hits = locateHits(places, run.hitSites ?? []);
+    const hit = hits.map(({ site }) => site);
+    queue.noteRow(batch, hit);
+    coverage.noteRow(places, { planned, hit }, 'tried');
+    const place = hits[0] && describePlace(places, hits[0]).name;
+    rows.push({ failure: places.failure, place, hit: run.hit });
+  }
   return { rows, ...coverage.report };
-}
-
-/** Works out from the program alone how a drill must name a step's key and process. */
-function describeStep({ steps, naming }: Program, broken: ProgramStep) {
-  const nameKey = ({ process, action, key }: ProgramStep): string => {
-    const ofCall = steps.filter((step) => step.process === process && step.action === action);
-    const order = [...new Set(ofCall.map((step) => step.key))].indexOf(key) + 1;
-    return naming === 'id' ? `key ${order}` : key;
-  };
-  const alike = steps.filter(
-    (step) => step.action === broken.action && nameKey(step) === nameKey(broken),
-  );
-  const number = [...new Set(alike.map((step) => step.process))].indexOf(broken.process) + 1;
-  return {
-    call: `kms:${broken.action}`,
-    key: expect.stringMatching(`^${nameKey(broken)}`),
-    process: number === 1 ? 'job' : `job #${number}`,
-  };
 }
 
 function check(assertion: (program: PlacedProgram) => void): void {
@@ -99,13 +91,10 @@ describe('a program that lacks the handling of one failure at one place', () => 
         failure === program.failure && hit.some((step) => isSameSite(step, program.broken)),
     );
 
-  test.each([{}, { eachCall: true }])('fails a drill with %j, or has that place named', (plan) => {
+  test('gets that failure there in a plain drill, which needs one run for each failure', () => {
     check((program) => {
-      const { rows, untried } = drill(program, plan);
-      const place = { failure: program.failure, ...describeStep(program, program.broken) };
-      const isTried = findFailedRows(program, rows).length > 0;
-      const matcher = expect.arrayContaining([{ ...place, reason: 'no-run' }]);
-      expect(matcher.asymmetricMatch(untried)).toBe(!isTried);
+      const { rows, untried } = drill(program, { only: [program.failure] });
+      expect([untried, rows.length, findFailedRows(program, rows)]).toEqual([[], 1, rows]);
     });
   });
 
@@ -132,16 +121,14 @@ describe('many of one kind', () => {
     const tenants = range(500).map((at) => step(`tenant-${at}`));
     const report = drillAll(tenants.toSpliced(100, 0, step('master')));
     expect(report.rows.map(({ hit }) => hit[0]!.key)).toEqual([
+      'master',
       'tenant-0',
       'tenant-1',
-      'master',
       'tenant-250',
       'tenant-499',
     ]);
-    expect(formatCoverage(report, { exhaustive: true })).toEqual([
-      expect.stringMatching(/^Tried 5 of 5 places/),
-      '  500 similar keys at Encrypt count as 4.',
-    ]);
+    expect(report.places).toMatchObject({ tried: 5, grouped: [{ count: 500, places: 4 }] });
+    expect(formatUntried(report)).toContain('most of the similar keys or processes of Encrypt');
   });
 
   test('names that differ in a word are not of one kind, whatever numbers they have', () => {

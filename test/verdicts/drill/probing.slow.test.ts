@@ -75,7 +75,7 @@ test.each([
 });
 
 const RANDOM = curlKms('GenerateRandom', '{"NumberOfBytes":32}');
-const ONE_ERROR = '--only kms-internal-error --probes 8 --recover-within 1';
+const ONE_ERROR = '--only kms-internal-error --probes 8 --recover-within 1 --max-runs 1';
 
 /** The server answers from a cache, which a loop refreshes. It holds a lock until SIGTERM. */
 async function probeCache(options: string, { onError }: { onError: 'break' | 'continue' }) {
@@ -102,14 +102,11 @@ test('a server is stopped with SIGTERM, and its last calls do not count', async 
   expect(stderr).toBe('[0/?] the normal run\n[1/1] injecting kms-internal-error\n');
 });
 
-test.each([
-  { options: ONE_ERROR, exitCode: 0 },
-  { options: `${ONE_ERROR} --strict`, exitCode: 1 },
-])('probes that only a cache answers are inconclusive: $options', async ({ options, exitCode }) => {
-  const { report, code, stdout } = await probeCache(options, { onError: 'break' });
+test('probes that only a cache answers show nothing, so the drill fails', async () => {
+  const { report, code, stdout } = await probeCache(ONE_ERROR, { onError: 'break' });
   expect(report.rows).toMatchObject([{ result: 'inconclusive', probes: { failed: 0 } }]);
   expect(stdout).toContain('A cache may have answered');
-  expect(code).toBe(exitCode);
+  expect(code).toBe(1);
 });
 
 test('a server that keeps losing requests has not recovered, even if the last probes pass', async () => {
@@ -119,7 +116,7 @@ test('a server that keeps losing requests has not recovered, even if the last pr
     mkdir 1 2 3 4 5; sleep 600`;
   const probe = `cd ${folder}; sleep 0.2
     for lost in 1 2 3 4 5; do ! rmdir $lost || exit 1; done; [ -e ready ]`;
-  const options = '--only kms-internal-error --probes 8 --recover-within 5';
+  const options = '--only kms-internal-error --probes 8 --recover-within 5 --max-runs 1';
   const { report } = await drill(options, script, '--probe', probe);
   expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
 });

@@ -102,7 +102,7 @@ test.each([
   ['not-yet-visible', 'kms:TagResource? kms:TagResource kms:Encrypt?', 'kms:Encrypt', false],
   ['hsm-dies', 'C_Sign C_EncryptInit! C_Sign C_Sign', 'C_Encrypt', false],
   ['hsm-dies', 'C_Sign C_EncryptInit! C_Encrypt', 'C_Encrypt', undefined],
-  ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey', undefined],
+  ['response-lost', 'C_GenerateKey? C_GetSlotList', '', undefined],
   ['response-lost', 'C_GenerateKey? C_GetSlotList', 'C_GenerateKey '.repeat(30), false],
   ['response-lost', `C_GenerateKey?${' C_Sign'.repeat(20)}`, 'C_GenerateKey C_GenerateKey', false],
 ])('%s with the calls %s judges every operation', (name, calls, missing, recovered) => {
@@ -115,9 +115,10 @@ test.each([
     else log.noteFailure(toCall(word), 'error', 'same process', { isInjected: word.endsWith('?') });
   }
   const count = (words: string) => {
-    const completed = sumCounts(
-      words.split(' ').map((one) => (/\w$/.test(one) ? { [one]: 1 } : {})),
-    );
+    // a change whose response was lost has been made
+    const isDone = (word: string) => name === 'response-lost' || /\w$/.test(word);
+    const done = words.split(' ').filter((word) => word && isDone(word));
+    const completed = sumCounts(done.map((word) => ({ [toCall(word).name]: 1 })));
     return { calls: completed, completed, processes: 1 };
   };
   const fired = { call: toCall(first).name, error: first.endsWith('?') ? 'error' : undefined };

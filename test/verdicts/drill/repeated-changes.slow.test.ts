@@ -14,11 +14,19 @@ const PRELUDE = `const retry = (work) => work().catch(work);
 
 const warning = (call: string, effect: string): string =>
   `The command repeated kms:${call}, which may have ${effect}.`;
-const SECOND_GRANT = warning('CreateGrant', 'left a second grant');
+const SECOND_GRANT = 'second grant';
 
 test.each([
   ['a grant without a name', 'CreateGrant', 'await retry(() => grant());', SECOND_GRANT],
   ['a grant with a name', 'CreateGrant', `await retry(() => grant('job'));`, undefined],
+  [
+    'a grant whose copies are revoked',
+    'CreateGrant',
+    `await retry(() => grant());
+    for (const { GrantId } of (await kms.listGrants({ KeyId })).Grants)
+      await kms.revokeGrant({ KeyId, GrantId });`,
+    undefined,
+  ],
   [
     'a grant with a new name',
     'CreateGrant',
@@ -45,11 +53,11 @@ test.each([
     'await retry(async () => { await kms.createKey({}); await kms.enableKey({ KeyId }); });',
     warning('CreateKey', 'left a second key'),
   ],
-])('repeating %s passes, with a warning if it took effect twice', async (_, call, body, text) => {
+])('repeating %s is reported if it took effect twice', async (_, call, body, text) => {
   using directory = new RunDirectory('drill');
   const file = join(temporaryDirectory(), 'report.json');
   const options = `--hsms 1 --strict --only response-lost --call ${call} --report`.split(' ');
   const { code } = await directory.run([...options, file, '--', ...writeProgram(PRELUDE + body)]);
-  expect(readReport(file).rows.map((row) => [row.result, row.warning])).toEqual([['passed', text]]);
-  expect(code).toBe(0);
+  const [row] = readReport(file).rows;
+  expect([code, row?.violation ?? row?.warning]).toEqual([text === SECOND_GRANT ? 1 : 0, text]);
 });

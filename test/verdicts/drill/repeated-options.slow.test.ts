@@ -14,15 +14,12 @@ const writeJob = (): string =>
 test('--only and --call add up, and name each row once', async () => {
   const only = '--only kms-throttles --only kms-internal-error,kms-throttles';
   const { report } = await drill(`${only} --call ListKeys --call kms:GenerateRandom`, writeJob());
-  expect(report.rows.map(({ failure, injected }) => `${failure} ${injected?.call}`)).toEqual([
-    'kms-throttles kms:GenerateRandom',
-    'kms-throttles kms:ListKeys',
-    'kms-internal-error kms:GenerateRandom',
-    'kms-internal-error kms:ListKeys',
+  const places = [expect.stringMatching(/^GenerateRandom /), expect.stringMatching(/^ListKeys /)];
+  expect(report.rows).toMatchObject([
+    { failure: 'kms-throttles', places },
+    { failure: 'kms-internal-error', places },
   ]);
-  expect(report.rows[0]?.repeat).toMatch(
-    /^keyspan drill --only kms-throttles --call GenerateRandom --hsms/,
-  );
+  expect(report.rows[0]?.repeat).toMatch(/^keyspan drill --only kms-throttles --hsms/);
 });
 
 test('a --call that nothing can hit stops the drill, even beside one that fits', async () => {

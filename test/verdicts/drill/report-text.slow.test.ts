@@ -119,7 +119,7 @@ test('a terminal gets the rows that passed only with --all', async () => {
     ];
     return atTerminal('dist/cli/keyspan.cjs', words, { home: temporaryDirectory(), steps: [] });
   };
-  const row = /GenerateRandom, call 1 of 1 +passed/;
+  const row = /GenerateRandom in node app.cjs +passed/;
   const { screen } = await show();
   expect(screen).toContain('Drill: 1 passed.');
   expect(screen).not.toMatch(row);

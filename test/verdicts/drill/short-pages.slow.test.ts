@@ -54,8 +54,8 @@ const READ_EVERYTHING = `${TWO_KEYS}
 test('a program that reads every page of every list passes', MANY_STEPS, async () => {
   const { code, stdout, report } = await drill([...ONLY, '--strict'], READ_EVERYTHING);
   expect(code, stdout).toBe(0);
-  expect(report.rows).toHaveLength(11);
-  for (const row of report.rows) expect(row).toMatchObject({ result: 'passed' });
+  expect(report.rows).toMatchObject([{ result: 'passed' }]);
+  expect(report.rows[0].places).toHaveLength(11);
   expect(stdout).not.toContain('Warning');
 });
 
@@ -123,9 +123,9 @@ test('a search that ends early and a request for one item pass, with a warning',
     for await (const page of sdk.paginateListKeys({ client: kms }, {})) if (page.Keys[0]) break;
     await kms.listAliases({ Limit: 1 });`;
   const { code, report } = await drill([...ONLY, '--strict'], body);
-  expect(report.rows.map(({ warning }) => warning)).toEqual([
-    expect.stringContaining('stopped before the last page of ListKeys'),
+  expect(report.rows.map(({ warning }) => warning).sort()).toEqual([
     expect.stringContaining('asked ListAliases for one item'),
+    expect.stringContaining('stopped before the last page of ListKeys'),
   ]);
   expect(code).toBe(0);
 });
@@ -144,20 +144,14 @@ test('a lookup is answered whole, and a program that only looks up has no row', 
   const list = `for await (const page of sdk.paginateListGrants({ client: kms }, { KeyId }));
     for await (const page of loadCloudHsm().paginateDescribeClusters({ client: hsm }, {}));`;
   const { report } = await drill(ONLY, lookUp + list);
-  expect(report.rows).toMatchObject([{ result: 'passed' }, { result: 'passed' }]);
+  expect(report.rows).toMatchObject([{ result: 'passed', places: { length: 2 } }]);
 });
 
-test('an ordinary drill leaves it out, and mentions it only after a list', async () => {
-  const retry = 'const patient = new sdk.KMS({});';
-  const listing = await drill([], `${retry} await patient.listAliases({});`);
-  expect(listing.code).toBe(0);
-  expect(listing.stdout.match(/.*short-pages.*/g)).toEqual([
-    expect.stringContaining('ListAliases'),
-  ]);
-  expect(listing.report.notApplicable).not.toContain('short-pages');
-  expect(listing.report.leftOut).not.toContain('short-pages');
-  const other = await drill([], `${retry} await patient.generateRandom({ NumberOfBytes: 1 });`);
-  expect(other.stdout).not.toContain('short-pages');
+test('a plain drill fails a program that reads one page', async () => {
+  const { code, report } = await drill([], 'await new sdk.KMS({}).listAliases({});');
+  const failed = report.rows.filter(({ result }) => result === 'failed');
+  expect(failed).toMatchObject([{ failure: 'short-pages', place: 'ListAliases' }]);
+  expect(code).toBe(1);
 });
 
 test.each([

@@ -34,7 +34,7 @@ test.for([
   const run = { ...normal, code: 1, fired, ...changes };
   const row = judgeRun(
     { name: 'kms-throttles', call } as never,
-    { run, normal, repeat: '' } as never,
+    { run, normal, normals: [normal] } as never,
   );
   expect(row.symptom).toBe(symptom);
   expect(formatDetails(row)).toContain(title);

@@ -65,9 +65,11 @@ test.each([
   expect(careful.code, careful.stdout).toBe(0);
 });
 
+const AT_SIGN = '--only session-lost --call C_Sign';
+
 test('a pool that keeps a dead session has not recovered, although it still signs', async () => {
-  const { code, stdout, report } = await drill('--only session-lost', `${WATCHED} nothing`);
-  expect(code).toBe(0);
+  const { code, stdout, report } = await drill(AT_SIGN, `${WATCHED} nothing`);
+  expect(code).toBe(1);
   expect(report.rows[0]?.recovery).toMatchObject({
     recovered: false,
     failedCalls: 5,
@@ -77,19 +79,20 @@ test('a pool that keeps a dead session has not recovered, although it still sign
 });
 
 test('with --must-recover, a baseline does not accept a row that used to recover', async () => {
-  const { file, report } = await drill('--only session-lost --strict', `${WATCHED} reconnect`);
+  const { file, report } = await drill(AT_SIGN, `${WATCHED} reconnect`);
   const recovery = { recovered: false, failedCalls: 9 };
   const rows = report.rows.flatMap((row) => [row, { ...row, recovery }]);
-  expect(rows.map(readDrillBaseline(file).accepts)).toEqual([true, true]);
-  expect(rows.map(readDrillBaseline(file, { mustRecover: true }).accepts)).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(file))).toEqual([true, true]);
+  expect(rows.map(readDrillBaseline(file, { mustRecover: true }))).toEqual([true, false]);
 });
 
 test('--program keeps the failures away from other programs', async () => {
   const script = `${TOOL} -k --key-type EC:prime256v1 && ${RANDOM} && ${WATCHED} reconnect`;
-  const { report, stdout } = await drill(`--program ${PYTHON} --only response-lost`, script);
+  const options = `--program ${PYTHON} --must-recover --only response-lost`;
+  const { report, stdout } = await drill(options, script);
   const injected = { program: expect.stringMatching(/^python/), call: 'C_GenerateKeyPair', of: 1 };
   expect(report.rows).toMatchObject([{ result: 'passed', injected }]);
-  expect(stdout).toContain('--program left out pkcs11-tool, curl.');
+  expect(stdout).toContain('pkcs11-tool, curl, which --program left out');
   const misspelled = await drill('--program curl --program pyton', script);
   expect(misspelled.code).toBe(1);
   expect(misspelled.stdout).toContain('No program named pyton made a call.');
@@ -97,7 +100,7 @@ test('--program keeps the failures away from other programs', async () => {
 
 test('a drill names the failures that need --severe', async () => {
   const { stdout } = await drill('--program curl', RANDOM);
-  expect(stdout).toContain('Left out: kms-hangs, kms-away. keyspan drill --severe');
+  expect(stdout).toContain('kms-hangs, kms-away, which --severe adds');
 });
 
 test('--severe fails a client without a time limit, even if it exits with 0', async () => {
@@ -115,7 +118,7 @@ test.each([
   ['SoftHSM2', WATCHED],
 ])('with %s, an operation that began before the failure is no recovery', async (_, server) => {
   const busy = server.replace('pool-server', 'busy-server');
-  const { report } = await drill('--must-recover --only login-lost', busy);
+  const { report } = await drill('--must-recover --only login-lost --call C_Sign', busy);
   expect(report.rows).toMatchObject([{ result: 'failed', recovery: { recovered: false } }]);
 });
 

@@ -15,6 +15,7 @@ const RUN = {
   later: [],
 };
 const EARLY = { endedAtMs: 6_099 };
+const REFUSED = { fired: { call, error: 'KMSInvalidStateException' } };
 const HUNG = { isHung: true };
 const RECOVERED = { recovery: { recovered: true } };
 const STUCK = { recovery: { recovered: false } };
@@ -36,7 +37,9 @@ describe.each<[string, Row[]]>([
       ['not reached', { fired: undefined }, {}],
       ['failed', { code: 1 }, RECOVERED],
       ['hung', { ...HUNG, code: 1 }, {}],
-      ['passed', {}, { isUnfinished: true }],
+      ['failed', {}, { isUnfinished: true }],
+      ['passed', {}, { isUnfinished: true, mustRecover: true }],
+      ['failed', {}, { isUnfinished: true, mustRecover: true, strict }],
       ['passed', {}, { strict }],
       ['failed', {}, { strict, isUnfinished: true }],
       ['passed', {}, STUCK],
@@ -52,6 +55,23 @@ describe.each<[string, Row[]]>([
       ['failed', probed('server exited'), {}, 'The server exited'],
       ['inconclusive', probed('not repeated', 1), {}, 'A cache'],
       ['failed', probed('not repeated', 1), { strict }, 'A cache'],
+    ],
+  ],
+  [
+    'request-refused',
+    [
+      ['not reached', {}, {}],
+      ['passed', REFUSED, {}],
+      ['passed', { ...REFUSED, code: 1 }, { showsError: true }],
+      ['failed', { ...REFUSED, code: 1 }, {}],
+      ['inconclusive', { ...REFUSED, code: 1 }, { expectsErrors: true }, 'expected another error'],
+      ['inconclusive', { ...REFUSED, code: 1 }, { isTerse: true }, 'may not print it'],
+      ['failed', REFUSED, { isUnfinished: true, showsError: true }],
+      ['hung', { ...REFUSED, ...HUNG, code: 1 }, { showsError: true }],
+      ['failed', { ...REFUSED, code: 1 }, { showsError: true, damage: { reason: 'harm' } }, 'harm'],
+      ['passed', { ...REFUSED, ...probed('passed', 1) }, { strict }],
+      ['failed', { ...REFUSED, ...probed('server exited') }, { showsError: true }, 'exited'],
+      ['failed', { ...REFUSED, code: 1 }, { ...MUST, showsError: true }],
     ],
   ],
   [
@@ -112,9 +132,9 @@ test.each<[string, string, boolean | undefined, object]>([
     false,
     { ...FAILED_OVER, ...after({ errors, stalled: [`${call}Init`] }) },
   ],
-  ['response-lost', 'no change is left', undefined, wentOn(1)],
-  ['response-lost', 'a second change is left', false, wentOn(0)],
-  ['response-lost', 'the program stops', false, { ...wentOn(1), hasContinued: false }],
+  ['response-lost', 'no change is left', undefined, wentOn(2)],
+  ['response-lost', 'a second change is left', false, wentOn(1)],
+  ['response-lost', 'the program stops', false, { ...wentOn(2), hasContinued: false }],
   ['response-lost', 'the call is repeated', true, { ...wentOn(2), ...WORKS }],
 ])('after %s, if %s, "recovered" is %s', (name, _, recovered, run) => {
   const recovery = findRecovery({ name } as never, { ...RUN, ...run } as never, RUN as never);
@@ -155,7 +175,7 @@ describe('a drill', () => {
     [['passed', 'unreached'], true, false],
     [['passed', 'unreached, known'], true, true],
     [['unreached', 'inconclusive'], false, false],
-    [['unreached', 'probed'], true, false],
+    [['unreached', 'probed'], false, false],
     [['failed', 'probed'], false, false],
     [['passed', 'failed before'], false, false],
     [['passed', 'probe failed before'], false, false],
@@ -164,6 +184,8 @@ describe('a drill', () => {
       expect(judgeRows(order).passed).toBe(passes);
       expect(judgeRows(order, { strict }).passed).toBe(passesStrictly);
       expect(judgeRows(order, { isComplete: false }).passed).toBe(false);
+      expect(judgeRows(order, { isPartial: true }).passed).toBe(passes);
+      expect(judgeRows(order, { isPartial: true, strict }).passed).toBe(false);
     }
   });
 
@@ -180,7 +202,6 @@ describe('a drill', () => {
 
 test.each([
   [{ result: 'passed', ...RECOVERED }, false],
-  [{ result: 'passed', ...STUCK }, true],
   [{ result: 'passed', unfinished: true }, true],
   [{ result: 'failed', accepted: true }, true],
 ])('the report explains the row %j: %s', (row, isExplained) => {

@@ -28,7 +28,7 @@ const RECORD = {
 };
 const LINES = [/kms:ListKeys for assumed-role/, /bypassed the role/, /does not emulate sqs/];
 
-test.each(['check', 'drill --only kms-internal-error'])(
+test.each(['check', 'drill --only kms-internal-error --call Encrypt'])(
   'each format of %s shows the same gaps and denials, which fail nothing',
   async (command) => {
     const [json, junit, summary] = ['json', 'xml', 'md'].map((name) =>

@@ -347,7 +347,7 @@ async function connectCustomKeyStore(
   const connecting = { connection: 'CONNECTING', dueMs: connections.dueMs('connect') } as const;
   await records.change(request.call, changeKeyStorePart(store, connecting));
   await kms.step?.('key-store.connecting');
-  connections.begin(store);
+  connections.begin(store, { fails: kms.faults?.failsLater(request.call.requestId) });
   return {};
 }
 

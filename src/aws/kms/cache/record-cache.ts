@@ -111,6 +111,11 @@ export class RecordCache implements AsyncDisposable {
     return (opened.records = new RecordCache(store, clock, opened.snapshot, index, delay));
   }
 
+  /** the store's revision that reads see */
+  get revision(): number {
+    return this.#cache.readRevision();
+  }
+
   /** Finds a key that exists at the current simulated time. */
   key(account: string, region: string, id: KmsKeyId): StoredKey | undefined {
     return this.#present(this.storedKey(account, region, id));

@@ -26,6 +26,7 @@ import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
 import { isHeld, type HeldMaterial } from './materials.js';
 import { nameRequestKey } from './named-keys.js';
+import { findResources } from './resource-states.js';
 
 interface Place {
   readonly account: string;
@@ -103,6 +104,14 @@ export class KeyInventory {
 
   nameKey(request: KmsArguments, nameUnaliased: NameUnaliased): KmsKeyName | undefined {
     return nameRequestKey(this.#records, request, nameUnaliased);
+  }
+
+  findResources(request: KmsArguments): ReturnType<typeof findResources> {
+    return findResources(this.#records, request);
+  }
+
+  get revision(): number {
+    return this.#records.revision;
   }
 
   findByArn(arn: string): StoredKey | undefined {

@@ -66,7 +66,7 @@ function nameKey(
 }
 
 /** @param blob bytes in CBOR, and base64 in JSON */
-function readCiphertextKey(records: RecordCache, blob: unknown): string | undefined {
+export function readCiphertextKey(records: RecordCache, blob: unknown): string | undefined {
   const bytes = typeof blob === 'string' ? Buffer.from(blob, 'base64') : blob;
   return bytes instanceof Uint8Array ? parseCiphertext(bytes, records)?.keyId : undefined;
 }

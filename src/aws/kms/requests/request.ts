@@ -104,7 +104,7 @@ export interface KmsContext {
   /** called after each step, for fault injection */
   readonly step?: ((name: KmsStep) => Promise<void>) | undefined;
   /** a drill can hide keys and grants, and make key stores unavailable */
-  readonly faults?: Pick<ApplicationFaults, 'keys'> | undefined;
+  readonly faults?: Pick<ApplicationFaults, 'keys' | 'failsLater'> | undefined;
   /** the trusted root certificates for enclave attestation documents */
   readonly attestationRoots: () => readonly X509Certificate[];
 }

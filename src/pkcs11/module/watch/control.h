@@ -18,11 +18,6 @@ struct control {
   atomic_uint asked[WATCH_ASKED_WORDS];
   /* how many greetings programs have sent */
   atomic_uint greetings;
-  /* the call that a drill will fail, and how many more of its kind may be made without asking */
-  atomic_uint due;
-  atomic_int allowance;
-  /* the calls that programs have made during drills without asking */
-  atomic_uint tallies[WATCH_CALL_IDS][WATCH_TALLIES];
 };
 
 /* All zeros until a file is mapped. */

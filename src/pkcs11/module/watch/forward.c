@@ -6,7 +6,6 @@
 #include "losses.h"
 #include "record.h"
 #include "sessions.h"
-#include "tally.h"
 #include "watched-call.h"
 
 static atomic_bool is_initialized;
@@ -48,7 +47,6 @@ static void perform(struct watched_call *call) {
 
 /* Returns whether the call goes on, or keeps its result. */
 static bool obey(struct watched_call *call, struct answer answer) {
-  tally_note_role(call, answer.role);
   losses_apply(call, answer.losses);
   if (answer.rv == CKR_OK) return true;
   call->rv = answer.rv;
@@ -89,15 +87,12 @@ CK_RV forward(struct watched_call *call) {
   unsigned wishes = link_wishes(call->id);
   if (wishes != 0) record_prepare(call);
   if ((wishes & WATCH_CHECK) && call->id == CALL_C_DestroyObject) record_before_destruction(call);
-  bool is_wanted = (wishes & WATCH_ASK) && may_fail(call->id);
-  unsigned role = is_wanted ? link_role() : 0;
-  if (is_wanted && !tally_admits(call, role)) {
+  if ((wishes & WATCH_ASK) && may_fail(call->id)) {
     perform_if_allowed(call);
   } else {
     errno = error;
     perform(call);
     error = errno;
-    tally_count(call, role);
   }
   record_finish(call, wishes);
   if (call->id == CALL_C_Finalize && !is_initialized) link_close();

@@ -46,8 +46,6 @@ static struct life own, parent;
 static uint32_t connections, questions;
 /* the daemon's count of changes to its HSMs when it last answered */
 static atomic_uint epoch;
-/* the ROLE_ flags of that answer */
-static atomic_uint role;
 static atomic_uint generation;
 static atomic_bool has_new_sessions, has_new_directory;
 /* whether the daemon has let a deadline pass, and has read nothing since */
@@ -69,7 +67,6 @@ static void disconnect(enum state next) {
   if (is_ours()) close(descriptor);
   descriptor = -1;
   connections++;
-  role = 0;
   retry_at = now_ms() + RETRY_MS;
   state = next;
 }
@@ -166,7 +163,8 @@ static void reconnect(void) {
     disconnect(next);
     return;
   }
-  epoch = control->epoch;
+  /* in a drill the first call asks, so that the daemon sees the process while it still exists */
+  epoch = control->epoch - ((control->flags & WATCH_DRILL) != 0);
   generation++;
   has_new_sessions = has_new_directory = true;
   state = CONNECTED;
@@ -200,12 +198,6 @@ unsigned link_wishes(enum call_id id) {
   unsigned flags = control->flags;
   bool is_asked = control->asked[id / 32 % WATCH_ASKED_WORDS] >> id % 32 & 1;
   return flags | (is_asked || control->epoch != epoch ? WATCH_ASK : 0);
-}
-
-unsigned link_role(void) {
-  /* an answer sets the role first, so it is never older than the epoch */
-  bool is_current = control->epoch == epoch;
-  return is_current && (control->flags & (WATCH_DRILL | WATCH_ASK)) == WATCH_DRILL ? role : 0;
 }
 
 void link_note_unwatched(void) {
@@ -283,9 +275,7 @@ static bool receive(uint32_t question, struct answer *answer) {
     struct reader from = {bytes, bytes + sizeof bytes, false};
     if (got == sizeof bytes && get_u32(&from) == question) {
       answer->rv = get_u32(&from);
-      unsigned flags = get_u32(&from);
-      answer->losses = flags % ROLE_FREE;
-      answer->role = flags - answer->losses;
+      answer->losses = get_u32(&from);
       return recv(descriptor, bytes, sizeof bytes, MSG_DONTWAIT) == got;
     }
     bool is_gone = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
@@ -320,10 +310,7 @@ static bool exchange(struct buffer *message, uint32_t question, struct answer *a
 static struct answer ask(struct buffer *message, uint32_t question) {
   struct answer answer = {.rv = CKR_OK};
   unsigned current = control->epoch;
-  if (exchange(message, question, &answer)) {
-    role = answer.role;
-    epoch = current;
-  }
+  if (exchange(message, question, &answer)) epoch = current;
   return answer;
 }
 
@@ -346,15 +333,6 @@ struct answer link_ask_before(struct watched_call *call) {
   struct answer answer = ask(&message, call->question);
   unlock(before);
   return answer;
-}
-
-void link_report_failure(const struct watched_call *call) {
-  int before = lock();
-  struct buffer message;
-  uint32_t question = begin_question(&message, MESSAGE_FAILED, call);
-  put_ulong(&message, call->rv);
-  exchange(&message, question, &(struct answer){0});
-  unlock(before);
 }
 
 struct answer link_ask_after(const struct watched_call *call) {

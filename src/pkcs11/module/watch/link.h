@@ -7,9 +7,6 @@
 /* What the daemon wants for a call, as WATCH_ flags, or 0 if there is none. It may connect. */
 unsigned link_wishes(enum call_id id);
 
-/* The program's ROLE_ flags in a drill, or 0 if it must ask. */
-unsigned link_role(void);
-
 /* Starts a message, and returns the position that `link_end_message` needs. */
 size_t link_begin_message(struct buffer *to, unsigned kind);
 void link_end_message(struct buffer *to, size_t begin);
@@ -32,8 +29,6 @@ struct answer {
   CK_RV rv;
   /* LOSES_ flags */
   unsigned losses;
-  /* ROLE_ flags */
-  unsigned role;
 };
 
 /* Asks whether a call may be made, and gives it its number. Without an answer, it may. */
@@ -41,9 +36,6 @@ struct answer link_ask_before(struct watched_call *call);
 
 /* Tells the daemon how that call went, and asks whether its result stands. */
 struct answer link_ask_after(const struct watched_call *call);
-
-/* Reports a failed call that did not ask. It waits, so that no later call is counted first. */
-void link_report_failure(const struct watched_call *call);
 
 /* Disconnects, after C_Finalize. */
 void link_close(void);

@@ -1,78 +1,77 @@
-// The lines in which a drill says what it has not tried.
+// The two lines in which a drill says what it has tried, and what it has not.
 import { printable } from '../../../core/text/printable-text.js';
 import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
-import type { CoverageReport, UntriedPlace, UntriedReason } from './coverage.js';
+import type { DrillReport } from '../rows.js';
+import type { UntriedPlace, UntriedReason } from './coverage.js';
 import { groupBy } from './group-by.js';
-import type { SiteGroup } from './grouping.js';
 
-/** how many keys and processes are named for each call */
-const DETAILS_SHOWN = 3;
+/** how many calls or places are named for each reason. The JSON report has all */
+const NAMES_SHOWN = 3;
 
 const DEFINITION = 'a failure, a call, its key and its process';
-const TRY_ALL = 'keyspan drill --exhaustive tries each.';
-const UNKNOWN_PROCESSES =
-  'Keyspan could not find the process behind some calls, so those count as one process.';
-
-/** The start of the line for each reason, in the order of the lines. */
-const HEADINGS: Readonly<Record<UntriedReason, (failures: string) => string>> = {
-  'no-run': (failures) => `Not tried with ${failures}`,
-  unseen: (failures) => `Not tried with ${failures}, for any other key or process`,
-  'not-reached': (failures) => `Not reached by ${failures}`,
-  inconclusive: (failures) => `Inconclusive with ${failures}`,
-  'start-up': (failures) => `Not tried with ${failures}, because the server was still starting`,
-  'no-failure': (failures) =>
-    failures ? `Lists that ${failures} cannot test yet` : 'Calls that no failure can hit yet',
-};
+const PARTIAL = 'The result is partial. To try more, raise --max-runs.';
+const KEY_LIFE = "changes to a key's life, such as a moved alias";
 
 const formatCall = ({ call, java }: UntriedPlace): string =>
   printable(nameCall(call, { isJava: java }));
 
-function formatDetail({ key, process }: UntriedPlace): string {
-  return [key, process && `in ${process}`].filter(Boolean).join(' ');
-}
-
-function formatCalls(sites: readonly UntriedPlace[]): string {
-  const calls = [...groupBy(sites, formatCall)].map(([call, ofCall]) => {
-    const details = ofCall.map(formatDetail).filter(Boolean);
-    const hidden = details.length - DETAILS_SHOWN;
-    const shown = [...details.slice(0, DETAILS_SHOWN), ...(hidden > 0 ? [`${hidden} more`] : [])];
-    return shown.length === 0 ? call : `${call} (${shown.join('; ')})`;
-  });
-  return calls.join(', ');
-}
-
-/** The sites that lack the same failures share a line. */
-function formatReason(reason: UntriedReason, untried: readonly UntriedPlace[]): string[] {
-  const places = untried.filter((place) => place.reason === reason);
-  const bySite = groupBy(places, ({ call, key, process }) => JSON.stringify([call, key, process]));
-  const listFailures = (ofSite: readonly UntriedPlace[]): string =>
-    [...new Set(ofSite.flatMap(({ failure }) => failure ?? []))].join(', ');
-  return [...groupBy([...bySite.values()], listFailures)].map(([failures, sites]) => {
-    const calls = formatCalls(sites.flatMap((ofSite) => ofSite.slice(0, 1)));
-    return `  ${HEADINGS[reason](failures)}: ${calls}.`;
-  });
-}
-
-const formatGroup = ({ call, of, count: size, places }: SiteGroup): string =>
-  `${size} similar ${of} at ${printable(nameCall(call))} count as ${places}`;
-
-export function formatCoverage(
-  { places, untried }: CoverageReport,
-  { exhaustive }: { readonly exhaustive?: true | undefined },
-): string[] {
-  const { tried, total, grouped, hasUnknownProcesses } = places;
-  if (total === 0) return [];
-  const canTryMore = untried.some(({ reason }) => reason === 'no-run' || reason === 'unseen');
-  // if nothing was tried, the hint would be mistaken for the fix
-  const hint = canTryMore && !exhaustive && tried > 0 ? ` ${TRY_ALL}` : '';
-  const groups = [...new Set(grouped.map(formatGroup))];
-  return [
-    `Tried ${tried} of ${count(total, 'place')} (${DEFINITION}).${hint}`,
-    ...(Object.keys(HEADINGS) as UntriedReason[]).flatMap((reason) =>
-      formatReason(reason, untried),
-    ),
-    ...(groups.length > 0 ? [`  ${groups.join(', ')}.`] : []),
-    ...(hasUnknownProcesses ? [`  ${UNKNOWN_PROCESSES}`] : []),
+function formatPlace(place: UntriedPlace): string {
+  const { failure, key, process } = place;
+  const words = [
+    failure,
+    'at',
+    formatCall(place),
+    key && `with ${key}`,
+    process && `in ${process}`,
   ];
+  return words.filter(Boolean).join(' ');
+}
+
+function formatNames(all: readonly string[]): string {
+  const names = [...new Set(all)];
+  const hidden = names.length - NAMES_SHOWN;
+  return names.slice(0, NAMES_SHOWN).join(', ') + (hidden > 0 ? ` and ${hidden} more` : '');
+}
+
+const listPlaces = (places: UntriedPlace[]): string => formatNames(places.map(formatPlace));
+const listCalls = (places: UntriedPlace[]): string => formatNames(places.map(formatCall));
+
+const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => string>> = {
+  'no-run': listPlaces,
+  'not-reached': (places) => `${listPlaces(places)} (not reached)`,
+  inconclusive: (places) => `${listPlaces(places)} (inconclusive)`,
+  unseen: (places) => `further keys and processes of ${listCalls(places)}`,
+  'start-up': (places) => `${listCalls(places)} while the server starts`,
+  'own-fault': (places) => `${listCalls(places)} where the command injects its own faults`,
+  kit: (places) => `short pages for ${listCalls(places)} of the kit's own clients`,
+  'no-failure': (places) => `${listCalls(places)}, which no failure can hit`,
+};
+
+export function formatTried({ places: { tried, total }, partial }: DrillReport): string {
+  const sentence = `Tried ${tried} of ${count(total, 'place')} (${DEFINITION}).`;
+  return partial ? `${sentence} ${PARTIAL}` : sentence;
+}
+
+export function formatUntried(report: DrillReport): string {
+  const { places, untried, leftOut = [], varyingWork = [], selection } = report;
+  const byReason = groupBy(untried, ({ reason }) => reason);
+  const ofPlaces = Object.entries(DESCRIPTIONS).flatMap(([reason, describe]) => {
+    const ofReason = byReason.get(reason);
+    return ofReason ? describe(ofReason) : [];
+  });
+  const describeAny = (names: readonly string[], describe: (list: string) => string): string[] =>
+    names.length > 0 ? [describe(printable(formatNames(names)))] : [];
+  const grouped = places.grouped.map(({ call }) => nameCall(call));
+  const varying = varyingWork.map((call) => nameCall(call));
+  const parts = [
+    ...ofPlaces,
+    ...describeAny(grouped, (calls) => `most of the similar keys or processes of ${calls}`),
+    ...(places.hasUnknownProcesses ? ['each of the processes that Keyspan could not find'] : []),
+    ...describeAny(varying, (calls) => `a loss of ${calls}, whose count varies from run to run`),
+    ...describeAny(selection?.ignored ?? [], (programs) => `${programs}, which --program left out`),
+    ...describeAny(leftOut, (failures) => `${failures}, which --severe adds`),
+    KEY_LIFE,
+  ];
+  return `Not tried: ${parts.join('; ')}.`;
 }

@@ -1,8 +1,7 @@
 // Which places a drill has tried, and why it has not tried the others. Pure.
-import { FAILURE_NAMES, type FailureName } from '../../../protocol/keyspan/drill.js';
+import type { FailureName } from '../../../protocol/keyspan/drill/drill.js';
 import { nameOwnCall } from '../call-names.js';
-import { listCalls, type Normal } from '../failures.js';
-import type { ObservedRun } from '../observed-run.js';
+import { FAILURES, type Normal } from '../failures.js';
 import type { SiteGroup } from './grouping.js';
 import type { Places } from './places.js';
 import type { KnownSite } from './sites.js';
@@ -14,6 +13,8 @@ export type UntriedReason =
   | 'inconclusive'
   | 'start-up'
   | 'unseen'
+  | 'own-fault'
+  | 'kit'
   | 'no-failure';
 
 export interface UntriedPlace {
@@ -43,15 +44,11 @@ export interface RowPlace {
   readonly name: string;
   /** whether the call with this number, among those with its name, can only have been here */
   readonly isOnlyPlaceAt: (nth: number) => boolean;
-  /** whether it stands for any key and process of its call */
-  readonly isWholeCall: boolean;
 }
 
 /** The lists that `short-pages` leaves alone. */
 const OTHER_LISTS =
   /^(?:(?:s3|iam):List|ec2:Describe|logs:(?:Describe|(?:Filter|Get)LogEvents)|cloudtrail:Lookup)/;
-
-type Hits = Pick<ObservedRun, 'fired' | 'hitSites'>;
 
 export class Coverage {
   readonly #places: readonly Places[];
@@ -66,28 +63,14 @@ export class Coverage {
     for (const each of places) this.#results.set(each, new Map());
   }
 
-  /**
-   * Counts the places that a run has really hit, which may not be the planned one.
-   * @returns the row's place, if it is known
-   */
-  noteRun(
+  /** Counts the places that a row has really hit, which may not be the planned ones. */
+  noteRow(
     places: Places,
-    planned: KnownSite | undefined,
-    run: Hits & { readonly isConclusive: boolean; readonly isWidened?: boolean },
-  ): RowPlace | undefined {
-    const hits =
-      run.isWidened && planned ? creditWidenedRun(planned, run) : locateHits(places, run);
-    if (planned) this.#note(places, planned, 'not-reached');
-    for (const { site } of hits) {
-      this.#note(places, site, run.isConclusive ? 'tried' : 'inconclusive');
-    }
-    const { site = planned, isRenamed = false } = hits[0] ?? {};
-    if (!site) return undefined;
-    return {
-      name: places.names.format(site, isRenamed ? 'by number' : 'by name'),
-      isOnlyPlaceAt: (nth) => places.isOnlySiteAt(site, nth),
-      isWholeCall: site === places.locateCall(site.call),
-    };
+    { planned, hit }: Readonly<Record<'planned' | 'hit', readonly KnownSite[]>>,
+    result: 'tried' | 'inconclusive',
+  ): void {
+    for (const site of planned) this.#note(places, site, 'not-reached');
+    for (const site of hit) this.#note(places, site, result);
   }
 
   #note(places: Places, site: KnownSite, result: 'tried' | UntriedReason): void {
@@ -103,7 +86,7 @@ export class Coverage {
     const missed = results.flatMap(({ places, site, result }) =>
       result === 'tried' ? [] : this.#describe(places, site, result),
     );
-    const untried = [...missed, ...this.#listUnhittable()];
+    const untried = [...missed, ...this.#listKitLists(), ...this.#listUnhittable()];
     const tried = results.length - missed.length;
     const groups = this.#places.flatMap((places) => places.groups);
     const grouped = [...new Map(groups.map((group) => [JSON.stringify(group), group])).values()];
@@ -115,10 +98,7 @@ export class Coverage {
   }
 
   #judge(places: Places, site: KnownSite): 'tried' | UntriedReason {
-    const result = this.#results.get(places)?.get(site);
-    if (result) return result;
-    if (places.isOnlyInStartUp(site)) return 'start-up';
-    return site.unseen === 'others' ? 'unseen' : 'no-run';
+    return this.#results.get(places)?.get(site) ?? places.findObstacle(site) ?? 'no-run';
   }
 
   #describe({ failure, names }: Places, site: KnownSite, reason: UntriedReason): UntriedPlace {
@@ -130,8 +110,16 @@ export class Coverage {
     return { call, ...(hasJavaName && { java: true }) };
   }
 
+  #listKitLists(): UntriedPlace[] {
+    if (!this.#places.some(({ failure }) => failure === 'short-pages')) return [];
+    const { kitLists = [] } = this.#normal;
+    return kitLists.map((call) => ({ failure: 'short-pages', call, reason: 'kit' }));
+  }
+
   #listUnhittable(): UntriedPlace[] {
-    const hittable = new Set(FAILURE_NAMES.flatMap((name) => listCalls(name, this.#normal)));
+    const hittable = new Set(
+      Object.values(FAILURES).flatMap(({ listCalls }) => listCalls(this.#normal)),
+    );
     return Object.keys(this.#normal.calls)
       .filter((call) => !hittable.has(call))
       .map((call) => ({
@@ -140,24 +128,4 @@ export class Coverage {
         reason: 'no-failure',
       }));
   }
-}
-
-interface Hit {
-  readonly site: KnownSite;
-  /** whether the key had another alias or label in the normal run */
-  readonly isRenamed: boolean;
-}
-
-/** Another worker has done the planned one's job. */
-const creditWidenedRun = (site: KnownSite, { hitSites = [] }: Hits): Hit[] =>
-  hitSites.map((hit) => ({ site, isRenamed: site.key?.name !== hit.key?.name }));
-
-function locateHits(places: Places, run: Hits): Hit[] {
-  if (!run.fired) return [];
-  const whole = places.locateCall(run.fired.call);
-  if (whole) return [{ site: whole, isRenamed: false }];
-  return (run.hitSites ?? []).flatMap((hit) => {
-    const site = places.locate(hit);
-    return site ? { site, isRenamed: site.key?.name !== hit.key?.name } : [];
-  });
 }

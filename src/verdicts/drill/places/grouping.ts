@@ -52,7 +52,7 @@ const RULES: readonly GroupingRule[] = [
 
 function divide(sites: readonly KnownSite[], { findKind }: GroupingRule): KnownSite[][] {
   const kinds = groupBy(sites, (site) =>
-    JSON.stringify([site.call, site.unseen, ...findKind(site)]),
+    JSON.stringify([site.call, site.isUnseen, ...findKind(site)]),
   );
   return [...kinds.values()];
 }

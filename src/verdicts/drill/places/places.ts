@@ -1,13 +1,13 @@
 // The places of one failure, and the runs that try them (docs/reference/verdicts.md). Pure.
-import type { FailureName, PlannedFailure } from '../../../protocol/keyspan/drill.js';
+import type { FailureName, PlannedFailure, Target } from '../../../protocol/keyspan/drill/drill.js';
 import {
   isSameKey,
   isSameProcess,
   type Site,
-  type SiteTarget,
-} from '../../../protocol/keyspan/drill-sites.js';
-import { chooseDuration, chooseNth, type Normal } from '../failures.js';
+} from '../../../protocol/keyspan/drill/drill-sites.js';
+import { chooseDuration, chooseNth, FAILURES, type Normal } from '../failures.js';
 import type { DrillPlan } from '../plan.js';
+import { groupBy } from './group-by.js';
 import { GroupedSites, type SiteGroup } from './grouping.js';
 import { SiteNames } from './site-names.js';
 import { countStartUpCalls, listSites, type KnownSite } from './sites.js';
@@ -47,37 +47,54 @@ export class Places {
   findByName(name: string): KnownSite[] {
     const hasName = (site: KnownSite): boolean =>
       this.names.format(site, 'by name') === name || this.names.format(site, 'by number') === name;
-    return this.#all.filter((site) => site.unseen !== 'others' && hasName(site));
+    return this.#all.filter((site) => !site.isUnseen && hasName(site));
   }
 
-  /** Whether a server has made all of a site's calls before it answered its first probe. */
-  isOnlyInStartUp(site: KnownSite): boolean {
-    return !AT_FIRST_USE.has(this.failure) && countStartUpCalls(site, this.#normal) >= site.count;
+  /** Says why no run can aim at a site, if none can. */
+  findObstacle(site: KnownSite): 'unseen' | 'own-fault' | 'start-up' | undefined {
+    if (site.isUnseen) return 'unseen';
+    if (site.withOwnFault === site.count) return 'own-fault';
+    const isOnlyInStartUp = countStartUpCalls(site, this.#normal) >= site.count;
+    return isOnlyInStartUp && !AT_FIRST_USE.has(this.failure) ? 'start-up' : undefined;
   }
 
-  /** @returns undefined if no run can aim at this site */
-  planRun(site: KnownSite, plan: DrillPlan): PlannedFailure | undefined {
-    if (site.unseen === 'others' || this.isOnlyInStartUp(site)) return undefined;
-    const run = { name: this.failure, call: site.call, ms: chooseDuration(this.failure, plan) };
-    if (this.failure === 'short-pages') return run;
-    const nth = AT_FIRST_USE.has(this.failure)
-      ? 1
-      : chooseNth(site.count, countStartUpCalls(site, this.#normal));
-    if (site.unseen) return { ...run, nth };
-    const aimed = { ...run, site: this.#aimAt(site, nth) };
-    return AT_FIRST_USE.has(this.failure) ? aimed : { ...aimed, nth: 1 };
+  /**
+   * Orders sites by their names, because threads may use them in any order. Each call comes once
+   * before any comes twice, so that a drill which ends early has tried as many calls as it could.
+   */
+  sort(sites: readonly KnownSite[]): KnownSite[] {
+    const name = (site: KnownSite): string => this.names.format(site, 'by name');
+    const calls = FAILURES[this.failure].listCalls(this.#normal);
+    const ranked = [...groupBy(sites, ({ call }) => call).values()].flatMap((ofCall) =>
+      ofCall
+        .toSorted((a, b) => name(a).localeCompare(name(b), 'en', { numeric: true }))
+        .map((site, turn) => ({ site, rank: turn * calls.length + calls.indexOf(site.call) })),
+    );
+    return ranked.sort((a, b) => a.rank - b.rank).map(({ site }) => site);
+  }
+
+  planRun(sites: readonly KnownSite[], plan: DrillPlan): PlannedFailure {
+    return {
+      name: this.failure,
+      ms: chooseDuration(this.failure, plan),
+      targets: sites.map((site) => this.#aimAt(site)),
+      knownIds: [...this.#listIds(sites)],
+    };
   }
 
   /**
    * A pool hands its work to other processes in each run.
-   * @returns a run for the site's key in any process of the same name, if the command has several
+   * @returns a run for one site's key in any process of the same name, if the command has several
    */
   widenRun(planned: PlannedFailure): PlannedFailure | undefined {
-    const { site } = planned;
+    const [target, ...others] = planned.targets;
+    const wanted = target?.site?.process;
     const isSibling = ({ process }: Site): boolean =>
-      process?.name === site?.process?.name && process?.id !== site?.process?.id;
-    if (!site?.process || !this.#normal.sites?.some(isSibling)) return undefined;
-    return { ...planned, site: { ...site, nth: 1, isInAnyProcess: true } };
+      process?.name === wanted?.name && process?.id !== wanted?.id;
+    if (!target?.site || !wanted || others.length > 0) return undefined;
+    if (!this.#normal.sites?.some(isSibling)) return undefined;
+    const site = { ...target.site, isInAnyProcess: true };
+    return { ...planned, targets: [{ call: target.call, nth: 1, site }] };
   }
 
   /** Whether the call with this number can only have been at this site. */
@@ -87,25 +104,25 @@ export class Places {
     return spans(site) && this.#all.filter(spans).length === 1;
   }
 
-  #aimAt(site: KnownSite, nth: number): SiteTarget {
-    const { key, process, firstInProcess } = site;
-    const otherIds = this.#listIds(site);
-    otherIds.delete(key?.id ?? '');
-    otherIds.delete(process?.id ?? '');
-    return { key, process, otherIds: [...otherIds], nth, nthInProcess: firstInProcess };
+  #aimAt(site: KnownSite): Target {
+    const { call, key, process, firstInProcess, count, withOwnFault } = site;
+    const isFirst = AT_FIRST_USE.has(this.failure) || withOwnFault !== undefined;
+    const nth = isFirst ? 1 : chooseNth(count, countStartUpCalls(site, this.#normal));
+    return { call, nth, site: { key, process, nthInProcess: firstInProcess } };
   }
 
-  /** The ids of the normal run's processes, and of its keys at a site's call. */
-  #listIds({ call }: Site): Set<string> {
+  /** The ids of the normal run's processes, and of its keys at the calls of some sites. */
+  #listIds(chosen: readonly Site[]): Set<string> {
+    const calls = new Set(chosen.map(({ call }) => call));
     const sites = this.#normal.sites ?? [];
-    const keys = sites.filter((site) => site.call === call).map(({ key }) => key);
+    const keys = sites.filter(({ call }) => calls.has(call)).map(({ key }) => key);
     const subjects = [...keys, ...sites.map(({ process }) => process)];
     return new Set(subjects.flatMap((subject) => subject?.id ?? []));
   }
 
   /** Finds the normal run's site that corresponds to one of another run. */
   locate(hit: Site): KnownSite | undefined {
-    const ids = this.#listIds(hit);
+    const ids = this.#listIds([hit]);
     const isKnown = (id: string): boolean => ids.has(id);
     const isResource = this.failure === 'not-yet-visible';
     const hasKey = (site: KnownSite): boolean =>
@@ -113,16 +130,9 @@ export class Places {
         ? site.key?.id === hit.key?.id
         : site.call === hit.call && isSameKey(hit.key, site.key, isKnown);
     const matches = this.#all.filter(
-      (site) => !site.unseen && hasKey(site) && isSameProcess(hit.process, site.process, isKnown),
+      (site) => !site.isUnseen && hasKey(site) && isSameProcess(hit.process, site.process, isKnown),
     );
     return matches.find((site) => site.key?.id === hit.key?.id) ?? matches[0];
-  }
-
-  /** Finds the site of a call that a run has hit without seeing its key or process. */
-  locateCall(call: string): KnownSite | undefined {
-    const isWhole = (site: KnownSite): boolean =>
-      site.unseen === 'one' || this.failure === 'short-pages';
-    return this.#all.find((site) => site.call === call && isWhole(site));
   }
 
   findRepresentative(site: KnownSite): KnownSite {

@@ -1,7 +1,7 @@
 // The names of a drill's places. `--place` and baselines compare them, so they must stay.
 import { printable } from '../../../core/text/printable-text.js';
-import type { DrillObservation } from '../../../protocol/keyspan/drill.js';
-import type { Site } from '../../../protocol/keyspan/drill-sites.js';
+import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js';
+import type { Site } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { nameOwnCall } from '../call-names.js';
 import { groupBy } from './group-by.js';
 

@@ -1,13 +1,13 @@
 // The sites of a normal run at which each failure can be injected. Pure.
 import { sum } from '../../../core/counts.js';
-import type { FailureName } from '../../../protocol/keyspan/drill.js';
-import { toSiteId, type CountedSite } from '../../../protocol/keyspan/drill-sites.js';
-import { listCalls, type Normal } from '../failures.js';
+import type { FailureName } from '../../../protocol/keyspan/drill/drill.js';
+import { toSiteId, type CountedSite } from '../../../protocol/keyspan/drill/drill-sites.js';
+import { FAILURES, type Normal } from '../failures.js';
 
 /** A site of the normal run, or a stand-in for the calls whose sites Keyspan has not seen. */
 export interface KnownSite extends CountedSite {
-  /** `one` stands for the site that a run hits, and `others` for any that it does not */
-  readonly unseen?: 'one' | 'others';
+  /** set for the stand-in, whose calls found no room in the run's list of sites */
+  readonly isUnseen?: true;
 }
 
 const createSite = (call: string, count: number): CountedSite => ({
@@ -21,14 +21,11 @@ const createSite = (call: string, count: number): CountedSite => ({
 function listSitesOfCall(call: string, normal: Normal): KnownSite[] {
   const seen = (normal.sites ?? []).filter((site) => site.call === call);
   const unseenCalls = (normal.calls[call] ?? 0) - sum(seen.map(({ count }) => count));
-  if (unseenCalls <= 0) return seen;
-  const others = { ...createSite(call, unseenCalls), unseen: 'others' } as const;
-  if (seen.length > 0) return [...seen, others];
-  const one = { ...others, unseen: 'one' } as const;
-  return unseenCalls > 1 ? [one, others] : [one];
+  return unseenCalls > 0 ? [...seen, { ...createSite(call, unseenCalls), isUnseen: true }] : seen;
 }
 
 export function listSites(failure: FailureName, normal: Normal): readonly KnownSite[] {
+  const calls = FAILURES[failure].listCalls(normal);
   switch (failure) {
     case 'not-yet-visible':
       return normal.firstUses ?? [];
@@ -36,15 +33,15 @@ export function listSites(failure: FailureName, normal: Normal): readonly KnownS
       return (normal.sites ?? []).filter(({ usesKeyStore }) => usesKeyStore);
     case 'short-pages':
       // one run changes an action's lists for all keys and processes
-      return listCalls(failure, normal).map((call) => createSite(call, 1));
+      return calls.map((call) => createSite(call, 1));
     default:
-      return listCalls(failure, normal).flatMap((call) => listSitesOfCall(call, normal));
+      return calls.flatMap((call) => listSitesOfCall(call, normal));
   }
 }
 
 /** How many of a site's calls a server had made before it answered its first probe. */
 export function countStartUpCalls(site: KnownSite, { probes }: Normal): number {
-  if (site.unseen) return probes?.startUpCalls[site.call] ?? 0;
+  if (site.isUnseen) return probes?.startUpCalls[site.call] ?? 0;
   const id = toSiteId(site);
   return probes?.startUpSites?.find((early) => toSiteId(early) === id)?.count ?? 0;
 }

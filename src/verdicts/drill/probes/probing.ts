@@ -6,8 +6,8 @@ import type {
   DrillObservation,
   PlannedFailure,
   UnreadPages,
-} from '../../../protocol/keyspan/drill.js';
-import type { CountedSite } from '../../../protocol/keyspan/drill-sites.js';
+} from '../../../protocol/keyspan/drill/drill.js';
+import type { CountedSite } from '../../../protocol/keyspan/drill/drill-sites.js';
 import type { RunningServer as Server } from '../../runner/runner.js';
 import type { DrillPlan } from '../plan.js';
 import { runProbe } from './probe-command.js';

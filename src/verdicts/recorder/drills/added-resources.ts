@@ -2,7 +2,7 @@
 import type { ListRequest } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
-import type { AddingChange } from '../../../protocol/keyspan/drill.js';
+import type { AddingChange } from '../../../protocol/keyspan/drill/drill.js';
 
 interface Result {
   readonly GrantId?: string;

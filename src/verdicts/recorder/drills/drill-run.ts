@@ -4,12 +4,6 @@ import {
   type ApplicationCall,
   type ListRequest,
 } from '../../../core/faults/application-faults.js';
-import {
-  TALLY,
-  type CallCounter,
-  type Counting,
-  type Tally,
-} from '../../../core/faults/counting-drill.js';
 import { sum } from '../../../core/counts.js';
 import { LIMITS } from '../../../core/limits.js';
 import { startTime } from '../../../core/processes/process-identity.js';
@@ -19,34 +13,34 @@ import type {
   LaterCalls,
   PlannedFailure,
   DrillObservation,
-} from '../../../protocol/keyspan/drill.js';
+} from '../../../protocol/keyspan/drill/drill.js';
 import type { Drill, DrillStep } from '../../../operator/faults/call-faults.js';
-import { CLEANS_UP, isOperation } from '../../../protocol/keyspan/call-kinds.js';
+import { CLEANS_UP, isAwsChange, isOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import { OTHERS } from '../../../protocol/keyspan/record.js';
 import { RecoveryLog, type Relation } from './recovery-log.js';
 import { findPlace } from '../caller-counts.js';
-import { AddedResources, isAddingChange } from './added-resources.js';
+import { AwsChanges } from './aws-changes.js';
 import { DrilledKeys } from './drilled-keys.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from '../program-filter.js';
 import type { RunningTests } from '../running-tests.js';
 import { findSocketOwner } from '../socket-owner.js';
 import { ORIGIN, Injector } from './injector.js';
+import { OwnFaults } from './own-faults.js';
 import type { Caller } from './process-order.js';
 import { isPagedList, ShortPages } from './short-pages.js';
 import { Sites, type SitesParts } from './sites.js';
+import { Targets, type Claim } from './targets.js';
 import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
 const PROCESSES_MAX = 100_000;
+/** The requests that show how a slow operation has ended. */
+const READS_STATE = /^(?:cloudhsm:DescribeClusters|kms:DescribeCustomKeyStores)$/;
 
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
   return call.nameError?.(cause) ?? (cause as { code?: string }).code ?? 'InternalFailure';
-}
-
-function add(counts: Map<string, number>, name: string, times: number): void {
-  counts.set(name, (counts.get(name) ?? 0) + times);
 }
 
 /** Processes with different titles have different jobs, even if one interpreter runs them both. */
@@ -65,8 +59,7 @@ interface DrillParts extends SitesParts {
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
   readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny'>;
-  /** false if the failure was already injected in another installation */
-  readonly claim: () => boolean;
+  readonly claim: Claim;
 }
 
 /** The first call that the failure hit. */
@@ -75,7 +68,6 @@ interface FailedCall {
   readonly caller: Caller;
   readonly atMs: number;
   readonly recovery: RecoveryLog;
-  readonly test: string | undefined;
   repeatedIn?: DrillObservation['repeatedIn'];
   fired: FiredFailure;
   hasExited: boolean;
@@ -89,19 +81,20 @@ interface Position {
   readonly relation: Relation | undefined;
 }
 
+const NO_FAULT = { hasOwnFault: false };
 const IGNORED: Position = { nth: 0, relation: undefined };
 
-/** One run of a drill's command: counts its calls, injects one failure, and notes what follows. */
+/** One run of a drill's command: counts its calls, injects its failure, and notes what follows. */
 export class DrillRun implements Drill, Disposable {
-  counter: CallCounter | undefined;
   readonly keys: DrilledKeys;
   readonly sites: Sites;
-  readonly #seesEveryCall: boolean;
+  readonly #failure: PlannedFailure | undefined;
+  readonly #targets: Targets;
   readonly #injector: Injector | undefined;
   readonly #pages: ShortPages;
-  readonly #added = new AddedResources();
+  readonly #changes: AwsChanges;
+  readonly #ownFaults = new OwnFaults();
   readonly #tests: DrillParts['tests'];
-  readonly #losesLogin: boolean;
   readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
   readonly #completed = new Map<string, number>();
@@ -117,49 +110,38 @@ export class DrillRun implements Drill, Disposable {
   readonly #timeline = new Timeline(() => this.#countOperations());
   #failed: FailedCall | undefined;
   #hasContinued = false;
+  #hasReadState = false;
   #uncounted = 0;
   readonly #beganAtMs = Date.now();
   #lastCallAtMs = 0;
 
   constructor(failure: PlannedFailure | undefined, parts: DrillParts) {
     const { hsms, events, programs, tests, claim } = parts;
-    let owner: 'unknown' | 'this installation' | 'another' = 'unknown';
-    const mayInject = (): boolean => {
-      if (owner === 'unknown') owner = claim() ? 'this installation' : 'another';
-      return owner === 'this installation';
-    };
     const sites = new Sites(failure, parts);
+    const targets = new Targets(failure?.targets ?? [], sites, claim);
     this.sites = sites;
-    this.#seesEveryCall = parts.seesEveryCall;
-    this.#injector = failure && new Injector(failure, { hsms, mayInject, sites });
-    this.#losesLogin = failure?.name === 'login-lost';
+    this.#targets = targets;
+    this.#failure = failure;
+    this.#injector = failure && new Injector(failure, { hsms, targets, sites });
+    this.#changes = new AwsChanges(parts.findKms());
     this.#programs = programs;
     this.#tests = tests;
+    const noteInjection = (call: ApplicationCall, action: string, effect: string): void => {
+      events.faultEvent({ action, origin: ORIGIN, effect, requestId: call.requestId });
+      this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
+    };
     // every installation of a run gets short pages, so that no program escapes them
     this.#pages = new ShortPages({
-      action: failure?.name === 'short-pages' ? failure.call : undefined,
-      noteInjection: (call) => {
-        const { name, requestId } = call;
-        events.faultEvent({ action: name, origin: ORIGIN, effect: 'an empty page', requestId });
-        this.#noteInjection(call, { call: name, nth: this.#counts.get(name) ?? 0 });
-      },
+      actions: failure?.name === 'short-pages' ? failure.targets.map(({ call }) => call) : [],
+      noteInjection: (call) => noteInjection(call, call.name, 'an empty page'),
     });
-    this.keys = new DrilledKeys(failure, sites, (action) => {
-      const call = this.#findRequest(action);
-      if (!call || !this.#isDrilled(call)) return undefined;
-      const inject = (effect: string): boolean => {
-        if (!mayInject()) return false;
-        events.faultEvent({ action, origin: ORIGIN, effect });
-        this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
-        return true;
-      };
-      return { call, inject };
-    });
+    const findRequest = (action: string): ApplicationCall | undefined => this.#findRequest(action);
+    this.keys = new DrilledKeys(failure, { sites, targets, findRequest, noteInjection });
   }
 
   get observation(): DrillObservation {
-    this.counter?.collect();
-    const { keyStoreUse, newResourceUse } = this.keys;
+    const changes = this.#changes.observation;
+    const shortened = [...this.#pages.shortened].map((name) => ({ call: name }));
     const { call, fired, atMs, recovery, repeatedIn } = this.#failed ?? {};
     const unansweredRequest = this.#injector?.unanswered;
     return {
@@ -167,15 +149,17 @@ export class DrillRun implements Drill, Disposable {
       lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
-      added: this.#added.counts,
+      ...changes,
+      cleanUps: { ...changes.cleanUps, C_DestroyObject: this.sites.cleanUps },
+      hasReadState: this.#hasReadState,
       timeline: [...this.#timeline.samples, [Date.now(), this.#countOperations()]],
       processes: this.#processes.size,
       programs: [...this.#programNames],
       jceCalls: [...this.#jceCalls],
       ...this.sites.observation,
-      keyStoreUse,
-      newResourceUse,
+      hitSites: [...this.#targets.hitSites, ...shortened],
       lists: [...this.#pages.listed],
+      kitLists: [...this.#pages.listedByKit],
       unreadPages: this.#pages.unread,
       overduePages: this.#pages.overdue,
       repeatedIn,
@@ -194,36 +178,35 @@ export class DrillRun implements Drill, Disposable {
     return this.#uncounted + (this.#failed?.recovery.unlistedErrors ?? 0);
   }
 
-  get due(): PlannedFailure | undefined {
-    return this.#injector?.due;
-  }
-
   get hasFired(): boolean {
     return this.#failed !== undefined;
   }
 
-  begin(call: ApplicationCall): DrillStep {
-    this.counter?.collect();
+  mayFail(name: string): boolean {
+    return this.#injector?.mayFail(name) === true;
+  }
+
+  begin(call: ApplicationCall, options = NO_FAULT): DrillStep {
     if (!this.#isDrilled(call)) {
       return { injection: undefined, observe: (run) => this.#observe(call, IGNORED, run) };
     }
-    const nth = this.#count(call);
-    const caller = findCaller(call);
-    this.#noteProcess(caller);
-    this.sites.begin(call, caller, nth);
-    const position = { nth, relation: this.#relate(call) };
-    const injection = this.#injector?.decide(call, nth);
+    const position = this.#noteArrival(call, options);
+    const { nth } = position;
+    const injection = this.#ownFaults.covers(call) ? undefined : this.#injector?.decide(call, nth);
     if (injection) this.#noteInjection(call, { call: call.name, nth });
     return { injection, observe: (run) => this.#observe(call, position, run) };
   }
 
+  noteProgram(call: ApplicationCall): void {
+    this.sites.noteProgram(call);
+  }
+
+  noteUnasked(call: ApplicationCall, error: string | undefined): void {
+    if (this.#isDrilled(call)) this.#noteResult(call, this.#noteArrival(call, NO_FAULT), error);
+  }
+
   answer(call: ApplicationCall, request: ListRequest): Promise<object> {
-    if (isAddingChange(call.name) && this.#isDrilled(call)) {
-      return this.#added.perform(call.name, request).then((result) => {
-        if (result.KeyMetadata) this.sites.noteCreatedKey(call, result.KeyMetadata.KeyId);
-        return result;
-      });
-    }
+    if (isAwsChange(call.name) && this.#isDrilled(call)) return this.#change(call, request);
     const isAffected = isPagedList(call.name) && this.#isDrilled(call);
     return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
   }
@@ -232,43 +215,29 @@ export class DrillRun implements Drill, Disposable {
     return [...this.#running].findLast(({ name }) => name.startsWith('s3:'));
   }
 
-  findCounting(call: ApplicationCall): Counting | undefined {
-    if (!this.#isDrilled(call)) return {};
-    // a program that counts its own calls does not tell their keys
-    if (!this.#failed && this.#seesEveryCall) return undefined;
-    if (!this.#failed) return { tally: TALLY.BEFORE_FAILURE };
-    if (this.#injector?.isLasting(call)) return undefined;
-    const { caller, recovery, call: failed } = this.#failed;
-    const reportsErrors = isSameProgram(call, caller);
-    const role = { reportsErrors, isSampled: reportsErrors && !recovery.worksIn };
-    if (call.program !== caller.program) return { ...role, tally: TALLY.OTHER_PROCESS };
-    const isInSession = call.session !== undefined && call.session === failed.session;
-    return { ...role, tally: isInSession ? TALLY.STRUCK_SESSION : TALLY.STRUCK_PROCESS };
-  }
-
-  noteCounted(name: string, tally: Tally, times: number): void {
-    this.#lastCallAtMs = Date.now();
-    add(this.#counts, name, times);
-    if (tally === TALLY.FAILED) return;
-    add(this.#completed, name, times);
-    if (tally === TALLY.BEFORE_FAILURE) return;
-    if (!CLEANS_UP.test(name)) this.#hasContinued = true;
-    const session = tally === TALLY.STRUCK_SESSION ? this.#failed?.call.session : undefined;
-    const relation = tally === TALLY.OTHER_PROCESS ? 'other' : 'same process';
-    this.#failed?.recovery.noteSuccess({ name, session }, relation, times);
-    if (relation === 'same process') this.#group({ name, session }, undefined, times);
-  }
-
-  noteFailed(call: ApplicationCall, error: string): void {
-    this.counter?.collect();
-    this.#count(call);
-    const relation = this.#relate(call);
-    if (relation) this.#noteLater(call, relation, error);
-  }
-
   [Symbol.dispose](): void {
     this.#injector?.[Symbol.dispose]();
     this.#timeline[Symbol.dispose]();
+  }
+
+  #noteArrival(call: ApplicationCall, options: typeof NO_FAULT): Position {
+    const nth = this.#count(call);
+    const caller = findCaller(call);
+    this.#noteProcess(caller);
+    this.#ownFaults.begin(call, caller, options);
+    this.sites.begin(call, caller, { nth, hasOwnFault: this.#ownFaults.covers(call) });
+    return { nth, relation: this.#relate(call) };
+  }
+
+  async #change(call: ApplicationCall, request: ListRequest): Promise<object> {
+    const result = await this.#changes.perform(call, request, { isLost: this.#isLost(call) });
+    const { KeyMetadata: key } = result as { KeyMetadata?: { KeyId: string } };
+    if (key) this.sites.noteCreatedKey(call, key.KeyId);
+    return result;
+  }
+
+  #isLost(call: ApplicationCall): boolean {
+    return this.#failure?.name === 'response-lost' && this.#injected.has(call);
   }
 
   async #observe<T>(
@@ -279,8 +248,7 @@ export class DrillRun implements Drill, Disposable {
     if (!isPkcs11Call(call.name)) this.#running.add(call);
     try {
       const result = await run();
-      if (position.nth > 0) add(this.#completed, call.name, 1);
-      this.#noteResult(call, position, undefined);
+      this.#noteResult(call, position, call.failedState);
       return result;
     } catch (cause) {
       if (call.s3Request) this.#failedInKms.add(call.s3Request);
@@ -291,7 +259,10 @@ export class DrillRun implements Drill, Disposable {
     }
   }
 
-  #noteResult(call: ApplicationCall, { relation }: Position, error: string | undefined): void {
+  #noteResult(call: ApplicationCall, { nth, relation }: Position, error: string | undefined): void {
+    if (error) this.sites.noteError(call);
+    if (nth > 0 && (!error || this.#isLost(call)))
+      this.#completed.set(call.name, (this.#completed.get(call.name) ?? 0) + 1);
     if (call === this.#failed?.call) this.#failed.fired = { ...this.#failed.fired, error };
     else if (relation) this.#noteLater(call, relation, error);
   }
@@ -301,12 +272,12 @@ export class DrillRun implements Drill, Disposable {
   }
 
   #countOperations(): number {
-    this.counter?.collect();
     return sum([...this.#completed].map(([name, count]) => (isOperation(name) ? count : 0)));
   }
 
   /** Notes the call's program, and says whether `--program` selects it. */
   #isDrilled(call: ApplicationCall): boolean {
+    if (call.isSetUp) return false;
     if (this.#programs) {
       const { programName, otherNames } = findCaller(call);
       if (!this.#programs.admits(programName, otherNames)) return false;
@@ -316,10 +287,14 @@ export class DrillRun implements Drill, Disposable {
     return true;
   }
 
-  /** Finds the request behind a KMS action. It has another name if it only refers to a key. */
+  /**
+   * Finds the request behind a KMS action. It has another name if it only refers to a key.
+   * @returns undefined if the drill leaves that request alone
+   */
   #findRequest(action: string): ApplicationCall | undefined {
     const running = [...this.#running];
-    return running.findLast(({ name }) => name === action) ?? running.at(-1);
+    const call = running.findLast(({ name }) => name === action) ?? running.at(-1);
+    return call && this.#isDrilled(call) && !this.#ownFaults.covers(call) ? call : undefined;
   }
 
   /** @returns the call's number, or 0 if it does not count */
@@ -338,7 +313,6 @@ export class DrillRun implements Drill, Disposable {
   }
 
   #noteInjection(call: ApplicationCall, site: FiredFailure): void {
-    this.counter?.recall();
     this.#injected.add(call);
     this.sites.noteInjection(call);
     if (this.#failed) {
@@ -348,10 +322,11 @@ export class DrillRun implements Drill, Disposable {
       return;
     }
     const caller = findCaller(call);
-    const fired = { ...site, program: caller.programName };
-    const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin: this.#losesLogin });
-    const test = this.#findTest(call);
-    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, test, hasExited: false };
+    const fired = { ...site, program: caller.programName, test: this.#findTest(call) };
+    const losesLogin = this.#failure?.name === 'login-lost';
+    const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin });
+    this.#changes.older.noteFailure(call);
+    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, hasExited: false };
   }
 
   #findTest(call: ApplicationCall): string | undefined {
@@ -363,7 +338,8 @@ export class DrillRun implements Drill, Disposable {
   #noteRepetition(call: ApplicationCall): void {
     const failed = this.#failed;
     if (!failed?.recovery.worksIn || failed.repeatedIn || !this.#tests.hasSeenAny) return;
-    const isSameTest = failed.test !== undefined && failed.test === this.#findTest(call);
+    const { test } = failed.fired;
+    const isSameTest = test !== undefined && test === this.#findTest(call);
     failed.repeatedIn = isSameTest ? 'same test' : 'other or unknown test';
   }
 
@@ -393,17 +369,18 @@ export class DrillRun implements Drill, Disposable {
     } else {
       if (!CLEANS_UP.test(call.name)) this.#hasContinued = true;
       if (call.isLengthQuery) return;
+      this.#hasReadState ||= READS_STATE.test(call.name);
       this.#failed?.recovery.noteSuccess(call, relation);
       this.#noteRepetition(call);
     }
     if (relation === 'same process') this.#group(call, error);
   }
 
-  #group({ name: call, session }: ApplicationCall, error: string | undefined, times = 1): void {
+  #group({ name: call, session }: ApplicationCall, error: string | undefined): void {
     const sameSession = session !== undefined && session === this.#failed?.call.session;
     const id = `${call} ${error} ${sameSession}`;
     if (!this.#later.has(id) && this.#later.size >= LIMITS.drill_call_names_max) return;
-    const count = (this.#later.get(id)?.count ?? 0) + times;
+    const count = (this.#later.get(id)?.count ?? 0) + 1;
     this.#later.set(id, { call, error, sameSession, count });
   }
 }

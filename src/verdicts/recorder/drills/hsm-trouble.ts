@@ -17,6 +17,7 @@ export class HsmTrouble {
 
   /** Returns once the daemon has noticed. The HSM then restarts without its session keys. */
   async kill(id: string | undefined): Promise<void> {
+    await this.recover();
     const member = this.#select(id);
     if (!member?.channel) return;
     const { closed } = member.channel;
@@ -24,7 +25,8 @@ export class HsmTrouble {
     await pause(LIMITS.request_timeout_ms, closed);
   }
 
-  hang(id: string | undefined): void {
+  async hang(id: string | undefined): Promise<void> {
+    await this.recover();
     const pid = this.#select(id)?.supervisor.pid;
     if (pid === undefined) return;
     const signal = (name: NodeJS.Signals): boolean => tryOr(() => process.kill(pid, name), false);
@@ -37,7 +39,7 @@ export class HsmTrouble {
     signal('SIGSTOP');
   }
 
-  /** Waits until the HSM is in service again, so that the next run starts like the first. */
+  /** Waits until the HSM is in service again, so that the next failure finds a whole cluster. */
   async recover(): Promise<void> {
     this.#resume?.();
     const member = this.#disturbed;

@@ -5,9 +5,15 @@ import {
 } from '../../../core/faults/application-faults.js';
 import { deadlineIn, hasPassed, pause, type Deadline } from '../../../core/deadline.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { PlannedFailure, DrillObservation } from '../../../protocol/keyspan/drill.js';
+import type { PlannedFailure, DrillObservation } from '../../../protocol/keyspan/drill/drill.js';
+import {
+  chooseRefusal,
+  nameStoppingError,
+  REFUSAL_MARKER,
+} from '../../../protocol/keyspan/drill/drill-errors.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { Sites } from './sites.js';
+import type { Targets } from './targets.js';
 import type { Injection } from '../../../operator/faults/injection.js';
 
 export const ORIGIN = 'the drill';
@@ -34,58 +40,57 @@ const disturb = (what: string, run: () => Promise<void>): Injection => ({
 
 interface InjectorParts {
   readonly hsms: HsmTrouble;
-  readonly mayInject: () => boolean;
-  readonly sites: Pick<Sites, 'admits'>;
+  readonly targets: Targets;
+  readonly sites: Pick<Sites, 'repeats'>;
 }
 
-/**
- * Decides which calls a drill's failure hits, and how. `DrilledKeys` has the failures of keys, and
- * `ShortPages` that of lists.
- */
+/** `DrilledKeys` has the failures of keys, and `ShortPages` that of lists. */
+const INJECTED_ELSEWHERE: ReadonlySet<string> = new Set([
+  'key-store-unavailable',
+  'not-yet-visible',
+  'short-pages',
+]);
+
+/** Decides which calls a drill's failure hits at the endpoints, and how. */
 export class Injector implements Disposable {
   unanswered: DrillObservation['unansweredRequest'];
   readonly #failure: PlannedFailure;
   readonly #hsms: HsmTrouble;
-  readonly #mayInject: () => boolean;
+  readonly #targets: Targets;
   readonly #sites: InjectorParts['sites'];
   readonly #ended = new AbortController();
-  /** how many more times the planned call fails */
-  #left: number;
-  #first: ApplicationCall | undefined;
+  /** the throttled calls, and how many of their repetitions are still to be throttled */
+  readonly #throttled = new Map<ApplicationCall, number>();
+  /** the call at which the failure has last begun */
+  #latest: ApplicationCall | undefined;
   #outageEnd: Deadline = 0;
 
-  constructor(failure: PlannedFailure, { hsms, mayInject, sites }: InjectorParts) {
+  constructor(failure: PlannedFailure, { hsms, targets, sites }: InjectorParts) {
     this.#sites = sites;
-    this.#mayInject = mayInject;
+    this.#targets = targets;
     this.#failure = failure;
     this.#hsms = hsms;
-    this.#left = failure.name.endsWith('-throttles') ? LIMITS.drill_throttled_calls : 1;
   }
 
-  /** the failure, until it has hit its planned call often enough */
-  get due(): PlannedFailure | undefined {
-    return this.#left > 0 ? this.#failure : undefined;
+  /** Whether a call with this name may fail, as things stand. */
+  mayFail(name: string): boolean {
+    if (this.#latest && this.#isLasting(this.#latest)) return true;
+    const isThrottled = [...this.#throttled.keys()].some((call) => call.name === name);
+    return isThrottled || this.#targets.awaits(name);
   }
 
   /** @param count the call's number among those with its name */
   decide(call: ApplicationCall, count: number): Injection | undefined {
-    const { call: planned, ms = 0 } = this.#failure;
-    if (this.#isDue(call, count) && this.#mayInject()) {
-      this.#left -= 1;
-      this.#first ??= call;
-      this.#outageEnd = deadlineIn(ms);
-      return this.#inject(call);
-    }
-    const affected = isPkcs11Call(planned) ? NEEDS_HSM : /^kms:/;
-    return this.isLasting(call) && affected.test(call.name) ? this.#inject(call) : undefined;
-  }
-
-  /** Whether any call of a program may fail now, and not only the planned one. */
-  isLasting({ instance }: Pick<ApplicationCall, 'instance'>): boolean {
-    if (!this.#first) return false;
-    const { name } = this.#failure;
-    if (name === 'library-stuck') return instance === this.#first.instance;
-    return name.endsWith('-away') && !hasPassed(this.#outageEnd);
+    const { name, ms = 0 } = this.#failure;
+    if (INJECTED_ELSEWHERE.has(name)) return undefined;
+    if (this.#isLasting(call)) return this.#isAffected(call) ? this.#inject(call) : undefined;
+    if (count === 0) return undefined;
+    if (this.#throttleAgain(call)) return this.#inject(call);
+    if (!this.#targets.takeCall(call, count)) return undefined;
+    if (name.endsWith('-throttles')) this.#throttled.set(call, LIMITS.drill_throttled_calls - 1);
+    this.#latest = call;
+    this.#outageEnd = deadlineIn(ms);
+    return this.#inject(call);
   }
 
   /**
@@ -95,29 +100,46 @@ export class Injector implements Disposable {
   noteProgress(): void {
     if (this.unanswered !== 'waiting') return;
     // a WebSocket has other requests, and stays open
-    if (this.#first?.isShared || this.#isClosed) this.unanswered = 'given up';
+    if (this.#latest?.isShared || this.#isClosed) this.unanswered = 'given up';
   }
 
   [Symbol.dispose](): void {
     this.#ended.abort();
   }
 
-  #isDue(call: ApplicationCall, count: number): boolean {
-    if (this.#left === 0) return false;
-    const { call: planned, nth = Infinity } = this.#failure;
-    return call.name === planned && count >= nth && this.#sites.admits(call);
+  /** Whether any call of a program may fail now, and not only a planned one. */
+  #isLasting({ instance }: ApplicationCall): boolean {
+    if (!this.#latest) return false;
+    const { name } = this.#failure;
+    if (name === 'library-stuck') return instance === this.#latest.instance;
+    return name.endsWith('-away') && !hasPassed(this.#outageEnd);
+  }
+
+  #isAffected({ name }: ApplicationCall): boolean {
+    return (isPkcs11Call(this.#latest?.name ?? '') ? NEEDS_HSM : /^kms:/).test(name);
+  }
+
+  #throttleAgain(call: ApplicationCall): boolean {
+    for (const [throttled, left] of this.#throttled) {
+      if (!this.#sites.repeats(call, throttled)) continue;
+      if (left > 1) this.#throttled.set(throttled, left - 1);
+      else this.#throttled.delete(throttled);
+      return true;
+    }
+    return false;
   }
 
   get #isClosed(): boolean {
-    return this.#first?.socket?.readable === false;
+    return this.#latest?.socket?.readable === false;
   }
 
   #inject(call: ApplicationCall): Injection | undefined {
-    switch (this.#failure.name) {
+    const { name } = this.#failure;
+    switch (name) {
       case 'hsm-dies':
         return disturb('an HSM dies', () => this.#hsms.kill(call.findHsm?.()));
       case 'hsm-hangs':
-        return disturb('an HSM hangs', async () => this.#hsms.hang(call.findHsm?.()));
+        return disturb('an HSM hangs', () => this.#hsms.hang(call.findHsm?.()));
       case 'hsms-away':
         return error('CKR_DEVICE_REMOVED');
       case 'session-lost':
@@ -138,6 +160,11 @@ export class Injector implements Disposable {
         return drop('before');
       case 'response-lost':
         return isPkcs11Call(call.name) ? error('CKR_DEVICE_ERROR', 'after') : drop('after');
+      case 'request-refused':
+        return { ...error(chooseRefusal(call.name)), origin: `${ORIGIN} (${REFUSAL_MARKER})` };
+      case 'hsm-degraded':
+      case 'connection-fails':
+        return error(nameStoppingError(name, call.name) ?? '');
       case 'key-store-unavailable':
       case 'not-yet-visible':
       case 'short-pages':

@@ -12,7 +12,11 @@ import { createSubjectId, toSubjectId } from './subject-id.js';
 export interface CallKey {
   readonly id: string;
   readonly name?: string | undefined;
+  /** whether the id is made up, so that a repeated call may get another one */
+  readonly isAnonymous?: true;
 }
+
+export const createAnonymousKey = (): CallKey => ({ id: createSubjectId(), isAnonymous: true });
 
 /** The calls whose key was given to an earlier Init, and the operation that they belong to. */
 const OPERATION_STEP = /^C_(?:Message)?(?<operation>Sign|Verify|Encrypt|Decrypt)/;
@@ -66,6 +70,10 @@ export class Pkcs11Keys {
   /** the number of each session's token, in the order in which the run has first used them */
   readonly #tokens = new BoundedMap<number>(LIMITS.p11_check_keys_max);
   readonly #slots: unknown[] = [];
+  /** the ids of the keys that the run has created */
+  readonly #created = new BoundedMap<true>(LIMITS.drill_new_resources_max);
+  /** how many objects the run has destroyed that it had created, or that have no name */
+  cleanUps = 0;
 
   /** @param args the call's arguments, unless its key is in its session */
   find(call: string, session: string, args: readonly unknown[] = []): CallKey | undefined {
@@ -79,9 +87,7 @@ export class Pkcs11Keys {
     const { usesKey, templates } = OPERATIONS[call as P11CallName] ?? {};
     if (usesKey) return this.#findObject(session, args[2]);
     // the key of a creation is the new one
-    return (
-      templates && (this.#findName(session, findTemplate(call, args)) ?? { id: createSubjectId() })
-    );
+    return templates && (this.#findName(session, findTemplate(call, args)) ?? createAnonymousKey());
   }
 
   learn(finished: FinishedCall): void {
@@ -98,6 +104,9 @@ export class Pkcs11Keys {
       this.#searches.set(session, this.#findName(session, args[1]));
     } else if (call === 'C_FindObjects') {
       this.#noteFound(session, result.values?.[0]);
+    } else if (call === 'C_DestroyObject') {
+      const { id, name } = this.#findObject(session, args[1]);
+      if (name === undefined || this.#created.has(id)) this.cleanUps += 1;
     } else {
       this.#noteCreated(finished, call, session);
     }
@@ -121,17 +130,16 @@ export class Pkcs11Keys {
   #noteCreated(finished: FinishedCall, call: P11CallName, session: string): void {
     const operation = OPERATIONS[call];
     if (!operation?.templates) return;
-    const key = this.#findName(session, findTemplate(call, finished.request.args)) ?? {
-      id: createSubjectId(),
-    };
+    const key =
+      this.#findName(session, findTemplate(call, finished.request.args)) ?? createAnonymousKey();
+    this.#created.set(key.id, true);
     for (const { handle } of listCreated(finished, operation)) {
       this.#objects.set(locateHandle(session, handle), key);
     }
   }
 
   #findObject(session: string, handle: unknown): CallKey {
-    const createKey = (): CallKey => ({ id: createSubjectId() });
-    return this.#objects.getOrCreate(locateHandle(session, handle), createKey);
+    return this.#objects.getOrCreate(locateHandle(session, handle), createAnonymousKey);
   }
 }
 

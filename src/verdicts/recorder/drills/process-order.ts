@@ -5,8 +5,9 @@ import { tryOr } from '../../../core/fallback.js';
 import type { ApplicationCall } from '../../../core/faults/application-faults.js';
 import { createExclusively } from '../../../core/files/exclusive-file.js';
 import { LIMITS } from '../../../core/limits.js';
+import { BoundedMap } from '../../../core/memo.js';
 import { startTime } from '../../../core/processes/process-identity.js';
-import type { Subject } from '../../../protocol/keyspan/drill-sites.js';
+import type { Subject } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { toSubjectId } from './subject-id.js';
 
 export type Caller = Pick<ApplicationCall, 'program' | 'programName' | 'otherNames'>;
@@ -38,14 +39,28 @@ function nameProcess(programName: string, args: readonly string[]): string {
   return name.slice(0, LIMITS.drill_name_chars_max);
 }
 
+interface Description {
+  readonly args: readonly string[];
+  readonly started: number | undefined;
+}
+
 export class ProcessOrder {
   readonly #folder: string | undefined;
   readonly #known = new Map<string, Subject>();
+  readonly #descriptions = new BoundedMap<Description>(LIMITS.drill_sites_max);
   readonly #lastNumbers = new Map<string, number>();
 
   /** @param folder shared by the run's installations, so that no two of them use one number */
   constructor(folder: string | undefined) {
     this.#folder = folder;
+  }
+
+  /** Reads what Linux says about a process, which it does only while the process exists. */
+  describe(caller: Caller): Description {
+    return this.#descriptions.getOrCreate(`${caller.program} ${caller.programName}`, () => ({
+      args: readArguments(caller),
+      started: rankStart(caller),
+    }));
   }
 
   /** @returns undefined if the process is unknown, or one too many */
@@ -56,12 +71,12 @@ export class ProcessOrder {
     const known = this.#known.get(key);
     if (known || this.#known.size >= LIMITS.drill_sites_max) return known;
 
-    const args = readArguments(caller);
+    const { args, started } = this.describe(caller);
     const name = nameProcess(programName, args);
     // processes that start together may come in any order, but often differ in their arguments
     const command = JSON.stringify([name, ...args]);
     const id = toSubjectId(`${command} ${this.#takeNumber(command)}`);
-    const process = { id, name, order: this.#takeNumber(name), started: rankStart(caller) };
+    const process = { id, name, order: this.#takeNumber(name), started };
     this.#known.set(key, process);
     return process;
   }

@@ -1,14 +1,14 @@
 import type { ApplicationCall } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
-import type { CallsAfterFailure, ErrorSeries } from '../../../protocol/keyspan/drill.js';
+import type { CallsAfterFailure, ErrorSeries } from '../../../protocol/keyspan/drill/drill.js';
 import {
   CLEANS_UP,
   isOperation,
   LOST_SESSION,
   nameInit,
   nameOperation,
-} from '../../../protocol/keyspan/call-kinds.js';
+} from '../../../protocol/keyspan/drill/call-kinds.js';
 
 /** Several times as many as a program can have open. */
 const SESSIONS_MAX = 10_000;
@@ -77,9 +77,9 @@ export class RecoveryLog {
     }
   }
 
-  noteSuccess(call: Call, relation: Relation, times = 1): void {
+  noteSuccess(call: Call, relation: Relation): void {
     if (isOperation(call.name)) {
-      this.#successes += times;
+      this.#successes += 1;
       this.#stalled.delete(nameInit(call.name));
     }
     if (relation === 'other' || relation === 'sibling') return;

@@ -1,9 +1,10 @@
 // The failure `short-pages`: a list begins with two empty pages, and goes on with one item a page.
+import { isKitKeyId } from '../../../auth/callers/role-keys.js';
 import { deadlineIn, hasPassed, type Deadline } from '../../../core/deadline.js';
 import type { ApplicationCall, ListRequest } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
-import type { UnreadPages } from '../../../protocol/keyspan/drill.js';
+import type { UnreadPages } from '../../../protocol/keyspan/drill/drill.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -85,8 +86,8 @@ interface OpenMarker {
 }
 
 interface ShortPagesParts {
-  /** the action whose lists get short pages; undefined in other runs, which only note the lists */
-  readonly action: string | undefined;
+  /** the actions whose lists get short pages; none in other runs, which only note the lists */
+  readonly actions: readonly string[];
   /** called for each empty first page */
   readonly noteInjection: (call: ApplicationCall) => void;
 }
@@ -94,6 +95,10 @@ interface ShortPagesParts {
 export class ShortPages {
   /** the actions with which the run has listed something */
   readonly listed = new Set<string>();
+  /** the same for a kit's own clients. A test may rely on the size of its own account */
+  readonly listedByKit = new Set<string>();
+  /** the actions that have had a short page */
+  readonly shortened = new Set<string>();
   readonly #unread = { first: 0, firstOfOne: 0, second: 0, later: 0 };
   /** the markers that have not been followed, by their serial numbers */
   readonly #open = new BoundedMap<OpenMarker>(LIMITS.drill_open_markers_max);
@@ -105,11 +110,11 @@ export class ShortPages {
   }
 
   get unread(): UnreadPages | undefined {
-    return this.#parts.action === undefined ? undefined : { ...this.#unread };
+    return this.#parts.actions.length === 0 ? undefined : { ...this.#unread };
   }
 
   get overdue(): UnreadPages | undefined {
-    if (this.#parts.action === undefined) return undefined;
+    if (this.#parts.actions.length === 0) return undefined;
     const counts = { ...this.#unread };
     for (const { kind, due } of this.#open.values()) {
       if (!hasPassed(due)) counts[kind] -= 1;
@@ -137,9 +142,11 @@ export class ShortPages {
       return typeof next === 'string' ? { ...page, ...this.#announce(list, 'later', next) } : page;
     }
     const page = await perform(params);
-    this.listed.add(call.name);
+    const isFromKit = isKitKeyId(call.kms?.accessKeyId ?? '');
+    (isFromKit ? this.listedByKit : this.listed).add(call.name);
     const isFirst = marker === undefined || marker === null;
-    if (call.name !== this.#parts.action || !isFirst) return page;
+    if (isFromKit || !isFirst || !this.#parts.actions.includes(call.name)) return page;
+    this.shortened.add(call.name);
     this.#parts.noteInjection(call);
     return this.#createEmptyPage(list, others[list.limit] === 1 ? 'firstOfOne' : 'first');
   }

@@ -1,5 +1,9 @@
 import { LIMITS } from '../../../core/limits.js';
-import { toSiteId, type CountedSite, type Subject } from '../../../protocol/keyspan/drill-sites.js';
+import {
+  toSiteId,
+  type CountedSite,
+  type Subject,
+} from '../../../protocol/keyspan/drill/drill-sites.js';
 import type { CallKey } from './pkcs11-keys.js';
 
 const NUMBER_CHARS = 8;

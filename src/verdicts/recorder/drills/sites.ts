@@ -1,17 +1,17 @@
-// Finds the site of each call, and says whether it is the one at which the run's failure is due
+// Finds the site of each call, and says whether it is one at which the run's failure is due
 // (src/verdicts/DESIGN.md, "Places").
 import {
   isPkcs11Call,
   type ApplicationCall,
   type KmsKeyName,
-  type KmsKeyNames,
+  type KmsResources,
   type NewResource,
 } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
 import type { FinishedCall } from '../../../pkcs11/trace/tracer.js';
-import { canFail } from '../../../protocol/keyspan/call-kinds.js';
-import type { DrillObservation, PlannedFailure } from '../../../protocol/keyspan/drill.js';
+import { canFail } from '../../../protocol/keyspan/drill/call-kinds.js';
+import type { DrillObservation, PlannedFailure } from '../../../protocol/keyspan/drill/drill.js';
 import {
   isSameKey,
   isSameProcess,
@@ -20,17 +20,22 @@ import {
   type Site,
   type SiteTarget,
   type Subject,
-} from '../../../protocol/keyspan/drill-sites.js';
-import { findSession, isKeyInSession, Pkcs11Keys, type CallKey } from './pkcs11-keys.js';
+} from '../../../protocol/keyspan/drill/drill-sites.js';
+import { FailedKeys } from './failed-keys.js';
+import {
+  createAnonymousKey,
+  findSession,
+  isKeyInSession,
+  Pkcs11Keys,
+  type CallKey,
+} from './pkcs11-keys.js';
 import { ProcessOrder, type Caller } from './process-order.js';
 import { SiteCounts } from './site-counts.js';
-import { createSubjectId, toSubjectId } from './subject-id.js';
+import { toSubjectId } from './subject-id.js';
 
 export interface SitesParts {
   readonly folder: string | undefined;
-  readonly findKmsKeys: () => KmsKeyNames | undefined;
-  /** whether programs that load their own library ask before each call, and report it afterwards */
-  readonly seesEveryCall: boolean;
+  readonly findKms: () => KmsResources | undefined;
 }
 
 /** A call of a watched program, whose arguments arrive only when it has ended. */
@@ -38,6 +43,7 @@ interface PendingCall {
   readonly call: ApplicationCall;
   readonly process: Subject | undefined;
   readonly nth: number;
+  readonly hasOwnFault: boolean;
 }
 
 export class Sites {
@@ -56,34 +62,50 @@ export class Sites {
   readonly #resourceCounts = new Map<string, number>();
   /** by their ids */
   readonly #createdKeys = new BoundedMap<KmsKeyName>(LIMITS.drill_new_resources_max);
-  readonly #hit = new Map<string, Site>();
-  readonly #otherIds: ReadonlySet<string>;
-  #failedCall: ApplicationCall | undefined;
+  readonly #knownIds: ReadonlySet<string>;
+  readonly #failedKeys = new FailedKeys();
+  readonly #injected = new WeakSet<ApplicationCall>();
+  /** how many calls the failure has hit, by call and process */
+  readonly #injections = new Map<string, number>();
 
   constructor(failure: PlannedFailure | undefined, parts: SitesParts) {
     this.#failure = failure;
     this.#parts = parts;
     this.#processes = new ProcessOrder(parts.folder);
-    this.#otherIds = new Set(failure?.site?.otherIds);
+    this.#knownIds = new Set(failure?.knownIds);
   }
 
-  get observation(): Pick<DrillObservation, 'sites' | 'firstUses' | 'hitSites'> {
-    if (!this.#failure)
-      return { sites: this.#counts.all, firstUses: [...this.#firstUses.values()] };
-    if (this.#failure.name === 'not-yet-visible') return { hitSites: [...this.#hit.values()] };
-    const site = this.#failedCall && this.#sites.get(this.#failedCall);
-    return { hitSites: site ? [site] : [] };
+  get observation(): Pick<DrillObservation, 'sites' | 'firstUses'> {
+    if (this.#failure) return {};
+    return { sites: this.#counts.all, firstUses: [...this.#firstUses.values()] };
   }
 
-  /** @param nth the call's number among those with its name, or 0 if it does not count */
-  begin(call: ApplicationCall, caller: Caller, nth: number): void {
-    if (nth === 0 || !canFail(call.name)) return;
+  /** how many calls of C_DestroyObject were no work */
+  get cleanUps(): number {
+    return this.#pkcs11Keys.cleanUps;
+  }
+
+  noteProgram(caller: Caller): void {
+    this.#processes.describe(caller);
+  }
+
+  find(call: ApplicationCall): Site | undefined {
+    return this.#sites.get(call);
+  }
+
+  /** @param position `nth` is the call's number among those with its name, or 0 if it has none */
+  begin(
+    call: ApplicationCall,
+    caller: Caller,
+    position: Pick<PendingCall, 'nth' | 'hasOwnFault'>,
+  ): void {
+    if (position.nth === 0 || !canFail(call.name)) return;
     const isWatched = isPkcs11Call(call.name) && !call.args;
-    if (isWatched && !this.#parts.seesEveryCall) return;
     const process = this.#processes.identify(caller);
     this.#callers.set(call, process);
-    if (!isWatched || isKeyInSession(call.name)) this.#count({ call, process, nth }, call.args);
-    else if (call.session) this.#pending.set(call.session, { call, process, nth });
+    const begun = { call, process, ...position };
+    if (!isWatched || isKeyInSession(call.name)) this.#count(begun, call.args);
+    else if (call.session) this.#pending.set(call.session, begun);
   }
 
   /** Is told of each PKCS #11 call that has ended. */
@@ -98,21 +120,37 @@ export class Sites {
     this.#pkcs11Keys.learn(finished);
   }
 
-  /** Whether a call is one that the failure is to hit. Without a planned site, any call may be. */
-  admits(call: ApplicationCall): boolean {
-    const target = this.#failure?.site;
-    if (!target) return true;
+  /** Whether a call is the one with this number at a site of the normal run, or a later one. */
+  isAt(call: ApplicationCall, target: SiteTarget, nth: number): boolean {
     if (!this.#callers.has(call)) return false;
     const process = this.#callers.get(call);
     if (!this.#isTargetProcess(process, target)) return false;
-    if (this.#failedCall) return this.#repeats(call, this.#failedCall);
     const site = this.#sites.get(call);
-    if (site) return this.#isTargetKey(site, target) && site.count >= target.nth;
-    return this.#counts.countInProcess(call.name, process) + 1 >= target.nthInProcess;
+    if (site) return isSameKey(site.key, target.key, this.#isKnown) && site.count >= nth;
+    // the normal run had no repetitions of failed calls
+    const repeated = this.#injections.get(toSiteId({ call: call.name, process })) ?? 0;
+    return this.#counts.countInProcess(call.name, process) + 1 - repeated >= target.nthInProcess;
+  }
+
+  /** Whether a call may be the repetition of one that has failed. */
+  repeats(call: ApplicationCall, failed: ApplicationCall): boolean {
+    if (call.name !== failed.name) return false;
+    if (this.#callers.get(call) !== this.#callers.get(failed)) return false;
+    const [key, failedKey] = [call, failed].map((each) => this.#sites.get(each)?.key?.id);
+    return key === undefined || key === failedKey;
   }
 
   noteInjection(call: ApplicationCall): void {
-    this.#failedCall ??= call;
+    const id = toSiteId({ call: call.name, process: this.#callers.get(call) });
+    this.#injections.set(id, (this.#injections.get(id) ?? 0) + 1);
+    this.#injected.add(call);
+    const site = this.#sites.get(call);
+    if (site) this.#failedKeys.noteFailure(site);
+  }
+
+  noteError(call: ApplicationCall): void {
+    const site = this.#sites.get(call);
+    if (site) site.hasFailed = true;
   }
 
   /** Threads may use their keys in any order, but a program usually creates them in a fixed one. */
@@ -146,47 +184,33 @@ export class Sites {
   }
 
   /** Whether a new resource is the planned one. Its id has its kind and number. */
-  isTargetResource(firstUse: Site | undefined): boolean {
-    const target = this.#failure?.site;
-    if (!target || !firstUse) return false;
+  isResource(firstUse: Site, target: SiteTarget): boolean {
     return firstUse.key?.id === target.key?.id && this.#isTargetProcess(firstUse.process, target);
   }
 
-  noteHidden(firstUse: Site | undefined): void {
-    if (firstUse) this.#hit.set(toSiteId(firstUse), firstUse);
-  }
+  readonly #isKnown = (id: string): boolean => this.#knownIds.has(id);
 
   #isTargetProcess(process: Subject | undefined, target: SiteTarget): boolean {
     if (target.isInAnyProcess) return process?.name === target.process?.name;
-    return isSameProcess(process, target.process, (id) => this.#otherIds.has(id));
+    return isSameProcess(process, target.process, this.#isKnown);
   }
 
-  #isTargetKey({ key }: Site, target: SiteTarget): boolean {
-    return isSameKey(key, target.key, (id) => this.#otherIds.has(id));
-  }
-
-  /** A failure that hits twice must stay at its place, but a retry may create or find a new key. */
-  #repeats(call: ApplicationCall, failed: ApplicationCall): boolean {
-    const id = this.#sites.get(call)?.key?.id;
-    if (id === this.#sites.get(failed)?.key?.id) return true;
-    return id === undefined || (!this.#otherIds.has(id) && !this.#hasUsedKeyBefore(call));
-  }
-
-  #hasUsedKeyBefore(call: ApplicationCall): boolean {
-    return (this.#sites.get(call)?.count ?? 1) > 1;
-  }
-
-  #count({ call, process, nth }: PendingCall, args: readonly unknown[] | undefined): void {
-    const key = isPkcs11Call(call.name)
+  #count(begun: PendingCall, args: readonly unknown[] | undefined): void {
+    const { call, process, nth, hasOwnFault } = begun;
+    const found = isPkcs11Call(call.name)
       ? this.#pkcs11Keys.find(call.name, call.session ?? '', args)
       : this.#findKmsKey(call);
+    const key = found && this.#failedKeys.identify({ call: call.name, process }, found);
     const site = this.#counts.add({ call: call.name, key, process, nth });
-    if (site) this.#sites.set(call, site);
+    if (!site) return;
+    this.#sites.set(call, site);
+    if (hasOwnFault) site.withOwnFault = (site.withOwnFault ?? 0) + 1;
+    if (this.#injected.has(call)) this.#failedKeys.noteFailure(site);
   }
 
   #findKmsKey({ name, kms }: ApplicationCall): CallKey | undefined {
-    if (name === 'kms:CreateKey') return { id: createSubjectId() };
-    const key = kms && this.#parts.findKmsKeys()?.nameKey(kms, (id) => this.#createdKeys.get(id));
+    if (name === 'kms:CreateKey') return createAnonymousKey();
+    const key = kms && this.#parts.findKms()?.nameKey(kms, (id) => this.#createdKeys.get(id));
     return key && { id: toSubjectId(key.identity), name: key.name };
   }
 }

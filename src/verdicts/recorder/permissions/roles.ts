@@ -65,8 +65,8 @@ export class Roles {
         const temporary = callers.roleKeys.issueTemporary(principal, id);
         return { caller, ...callers.roleKeys.issue(principal, id), temporary };
       },
-      KitKey: async () => {
-        const root = parsePrincipal(rootArn(this.#parts.account));
+      KitKey: async ({ account = this.#parts.account }) => {
+        const root = parsePrincipal(rootArn(account));
         events.operatorEvent({ action: 'credentials issue', target: root.arn });
         return callers.roleKeys.issue(root, KIT_ID);
       },

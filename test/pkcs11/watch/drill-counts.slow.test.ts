@@ -5,15 +5,15 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
-import { callOperator } from '../../../src/installation/operator-client.js';
-import type { PlannedFailure } from '../../../src/protocol/keyspan/drill.js';
+import type { PlannedFailure } from '../../../src/protocol/keyspan/drill/drill.js';
 import { startKeyspan, type Keyspan } from '../../../src/testing/testing.js';
 import { finishRecord, startRecord } from '../../support/daemon/records.js';
 import { ModulePrograms } from '../../support/pkcs11/p11-module.js';
 import { prepareToken } from '../../support/pkcs11/softhsm-programs.js';
 
 const THROTTLED = LIMITS.drill_throttled_calls;
-const failure = { name: 'cloudhsm-throttles', call: 'C_Digest', nth: 2_500 } as const;
+const targets = [{ call: 'C_Digest', nth: 250 }];
+const failure = { name: 'cloudhsm-throttles', targets } as const;
 const programs = new ModulePrograms();
 let keyspan: Keyspan;
 let workload: string;
@@ -29,30 +29,27 @@ afterAll(async () => {
   programs[Symbol.dispose]();
 });
 
-/** @returns what the drill has observed, and how many calls have reached the daemon one by one */
+/** @returns what the drill has observed */
 async function drill(
   { programs: chosen, ...plan }: { failure?: PlannedFailure; programs?: string[] },
   words: string,
 ) {
   const home = findHome(keyspan.home);
-  const countRecords = async () => (await callOperator(home, 'Pkcs11Refusals')).total;
-  const before = await countRecords();
   await startRecord(home, { drill: plan, programs: chosen });
   const args = [...words.split(' '), findModuleLibrary()];
   const { stdout } = await promisify(execFile)(workload, args, { env });
   const { drill: observed } = await finishRecord(home);
-  return { ...observed, stdout, records: (await countRecords()) - before };
+  return { ...observed, stdout };
 }
 
-test('a drill hits exactly its call, although few calls reach the daemon', async () => {
+test('a drill hits exactly its call, and counts the calls that did not ask', async () => {
   const run = await drill({ failure }, 'mixed 80000 1 1');
   expect(run).toMatchObject({
-    fired: { call: 'C_Digest', nth: 2_500 },
+    fired: { call: 'C_Digest', nth: 250 },
     calls: { C_Digest: 10_000 + THROTTLED, C_Encrypt: 10_000 },
     aftermath: { worksIn: 'same process', failedCalls: THROTTLED },
   });
-  expect(run.later).toContainEqual({ call: 'C_Digest', sameSession: true, count: 7_501 });
-  expect(run.records).toBeLessThan(100);
+  expect(run.later).toContainEqual({ call: 'C_Digest', sameSession: true, count: 9_751 });
 });
 
 test('it counts every call of several threads in several processes', async () => {
@@ -69,10 +66,9 @@ test('it sees every error of a program that never recovers', async () => {
   });
 });
 
-test('a program that the drill leaves out neither counts nor asks', async () => {
-  const { calls, records } = await drill({ failure, programs: ['other'] }, 'cheap 20000 1 1');
+test('a program that the drill leaves out is not counted', async () => {
+  const { calls } = await drill({ failure, programs: ['other'] }, 'cheap 20000 1 1');
   expect(calls).toEqual({});
-  expect(records).toBeLessThan(100);
 });
 
 test("the command's own faults still strike", async () => {

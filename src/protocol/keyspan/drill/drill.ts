@@ -1,6 +1,9 @@
 // What `keyspan drill` and the daemon tell each other about one run of the command.
-import { flag, int, object, oneOf, optional, text, type Infer } from '../schema.js';
-import { siteTarget, type CountedSite, type Site } from './drill-sites.js';
+import type { Counts } from '../../../core/counts.js';
+import type { ResourceState } from '../../../core/faults/application-faults.js';
+import { LIMITS } from '../../../core/limits.js';
+import { int, list, object, oneOf, optional, text, type Infer } from '../../schema.js';
+import { siteTarget, subjectId, type CountedSite, type Site } from './drill-sites.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -14,30 +17,39 @@ export const FAILURE_NAMES = [
   'response-lost',
   'key-store-unavailable',
   'not-yet-visible',
+  'short-pages',
+  'request-refused',
+  'hsm-degraded',
+  'connection-fails',
   'kms-hangs',
   'kms-away',
   'library-stuck',
-  'short-pages',
 ] as const;
 export type FailureName = (typeof FAILURE_NAMES)[number];
 
-const plannedFailure = object({
-  name: oneOf(...FAILURE_NAMES),
+const target = object({
   call: text({ max: 64 }),
-  /** absent if the failure hits the first use of a key store, a new key or grant, or a list */
-  nth: optional(int({ min: 1 })),
-  /** how long it lasts, unless it hits only single calls */
-  ms: optional(int({ min: 1 })),
+  /** the number of the call among those at the site */
+  nth: int({ min: 1 }),
   /** limits it to one key and process */
   site: optional(siteTarget),
+});
+export type Target = Infer<typeof target>;
+
+const plannedFailure = object({
+  name: oneOf(...FAILURE_NAMES),
+  /** how long it lasts, unless it hits only single calls */
+  ms: optional(int({ min: 1 })),
+  /** it is injected once at each */
+  targets: list(target, { max: LIMITS.drill_run_places_max }),
+  /** the ids of the normal run's processes, and of its keys at those calls */
+  knownIds: optional(list(subjectId, { max: 2 * LIMITS.drill_sites_max })),
 });
 export type PlannedFailure = Infer<typeof plannedFailure>;
 
 export const drillRequest = object({
   /** absent for the normal run */
   failure: optional(plannedFailure),
-  /** makes programs that load their own library report every call, with its key */
-  needsEverySite: optional(flag),
 });
 
 /** The calls after a failure that have the same name, result and session. */
@@ -58,6 +70,8 @@ export interface FiredFailure {
   readonly error?: string | undefined;
   /** the name of the program that made the call, if that is known */
   readonly program?: string | undefined;
+  /** the test that made it, if a kit has told the daemon */
+  readonly test?: string | undefined;
 }
 
 /**
@@ -111,6 +125,16 @@ export interface UnreadPages {
 /** The changes of KMS that can add another resource each time they are repeated. */
 export type AddingChange = 'kms:CreateKey' | 'kms:CreateGrant' | 'kms:RotateKeyOnDemand';
 
+/** What a run has done to a key or an alias that existed before it. */
+export interface ResourceHistory {
+  readonly name: string;
+  readonly before: ResourceState;
+  /** the states after the run's requests; absent if there were too many */
+  readonly given: readonly ResourceState[] | undefined;
+  /** what the run's requests have left, as far as it lasts. A removed property is empty */
+  readonly left: ResourceState;
+}
+
 export interface DrillObservation {
   /** in milliseconds since 1970 */
   readonly beganAtMs: number;
@@ -119,10 +143,20 @@ export interface DrillObservation {
   readonly calls: Readonly<Record<string, number>>;
   /** the same for the installation that had the most, if there were several */
   readonly peakCalls?: Readonly<Record<string, number>>;
-  /** how many of those succeeded */
+  /** how many of those took effect, even if their responses were lost */
   readonly completed: Readonly<Record<string, number>>;
   /** the same for installations that started after the last call to the one with the failure */
   readonly completedLater?: Readonly<Record<string, number>>;
+  /** how many of those only removed what the run had created */
+  readonly cleanUps?: Counts | undefined;
+  /** by ARN */
+  readonly resources?: Readonly<Record<string, ResourceHistory>> | undefined;
+  /** the names of the older keys that the failed request needed, and that the run then deleted */
+  readonly deletedKeys?: readonly string[] | undefined;
+  /** whether a grant whose response was lost has been created again, and was never removed */
+  readonly hasSecondGrant?: boolean | undefined;
+  /** whether a request has read the state of the slow operation that was failed */
+  readonly hasReadState?: boolean | undefined;
   /** how many keys, grants and rotations the run has added, even if a response was lost */
   readonly added?: Readonly<Partial<Record<AddingChange, number>>> | undefined;
   /** how many operations had succeeded at various times; absent for several installations */
@@ -137,14 +171,12 @@ export interface DrillObservation {
   readonly sites?: readonly CountedSite[] | undefined;
   /** in the normal run: where each new key, alias, replica or grant was first used */
   readonly firstUses?: readonly CountedSite[] | undefined;
-  /** in another run: where the failure was injected */
+  /** in another run: each site at which the failure was injected */
   readonly hitSites?: readonly Site[] | undefined;
-  /** the first action that used a key in a custom key store */
-  readonly keyStoreUse?: string | undefined;
-  /** the first action that depended on a key or grant which the run had created */
-  readonly newResourceUse?: string | undefined;
   /** the actions that returned a list, and not only what the request had named */
   readonly lists?: readonly string[] | undefined;
+  /** the same for a kit's own clients, whose lists stay whole */
+  readonly kitLists?: readonly string[] | undefined;
   readonly unreadPages?: UnreadPages | undefined;
   /** the same, without the markers that a running program may be about to follow */
   readonly overduePages?: UnreadPages | undefined;
@@ -155,6 +187,7 @@ export interface DrillObservation {
   readonly repeatedIn?: 'same test' | 'other or unknown test' | undefined;
   /** whether the JCE provider made the failed call */
   readonly hasStruckJce?: boolean | undefined;
+  /** the first call that the failure hit */
   readonly fired?: FiredFailure | undefined;
   /** when the failure was injected, in milliseconds since 1970 */
   readonly firedAtMs?: number | undefined;

@@ -1,5 +1,5 @@
 // What a drill needs to know about a call from its name, such as `C_Sign` or `kms:Decrypt`.
-import { isCryptographic, isMutating } from '../aws/kms.js';
+import { isCryptographic, isMutating } from '../../aws/kms.js';
 
 /** A test of a call's name. */
 export type Kind = Pick<RegExp, 'test'>;
@@ -23,14 +23,32 @@ export const PKCS11_WORK: readonly Kind[] = [
   /^C_(?:GenerateRandom|Digest|DigestFinal)$/,
   /^C_FindObjectsInit$/,
 ];
-/** Only a drill that aims at places hits this call too. */
 export const ATTRIBUTE_READ = 'C_GetAttributeValue';
 export const KMS_WORK: readonly Kind[] = [ofKms(isCryptographic), /^kms:/];
 export const KMS_CHANGES: readonly Kind[] = [/^kms:CreateKey$/, /^kms:Create/, ofKms(isMutating)];
 
+const CLOUDHSM_CHANGES = /^cloudhsm:(?!Describe|Get|List)/;
+export const AWS_CALLS: readonly Kind[] = [
+  ofKms(isCryptographic),
+  ofKms(isMutating),
+  CLOUDHSM_CHANGES,
+  /^(?:kms|cloudhsm):/,
+];
+
+const isOneOf = (kinds: readonly Kind[], name: string): boolean =>
+  kinds.some((kind) => kind.test(name));
+
 /** Whether any failure can be injected at one such call. */
 export const canFail = (name: string): boolean =>
-  name === ATTRIBUTE_READ || [...KMS_WORK, ...PKCS11_WORK].some((kind) => kind.test(name));
+  name === ATTRIBUTE_READ || isOneOf([...AWS_CALLS, ...PKCS11_WORK], name);
+
+export const isAwsChange = (name: string): boolean =>
+  isOneOf([ofKms(isMutating), CLOUDHSM_CHANGES], name);
+
+/** Whether a call is a cryptographic operation or a change, which no run may lose. */
+export const isWork = (name: string): boolean =>
+  isAwsChange(name) ||
+  (isOneOf([ofKms(isCryptographic), ...PKCS11_WORK], name) && name !== 'C_FindObjectsInit');
 
 export const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
 

@@ -1,9 +1,9 @@
 // A site is a call, the key that it uses, and the process that makes it. A drill's place is a
 // failure at a site (src/verdicts/DESIGN.md, "Places").
-import { LIMITS } from '../../core/limits.js';
-import { flag, int, list, object, optional, text, type Infer } from '../schema.js';
+import { LIMITS } from '../../../core/limits.js';
+import { flag, int, object, optional, text, type Infer } from '../../schema.js';
 
-const subjectId = text({ max: 16 });
+export const subjectId = text({ max: 16 });
 
 /** A key or a process, as one run has seen it. */
 const subject = object({
@@ -34,17 +34,17 @@ export interface CountedSite extends Site {
   /** the number of its first call, among its process's calls with that name */
   readonly firstInProcess: number;
   usesKeyStore?: true | undefined;
+  /** how many of its calls belong to requests that a fault of the command's own has hit */
+  withOwnFault?: number | undefined;
+  /** whether one of its calls has failed */
+  hasFailed?: true | undefined;
 }
 
 /** The site of the normal run at which a failure is to be injected. */
 export const siteTarget = object({
   key: optional(subject),
   process: optional(subject),
-  /** the ids of the normal run's other processes, and of its other keys at this call */
-  otherIds: list(subjectId, { max: 2 * LIMITS.drill_sites_max }),
-  /** the number of the call among those at the site */
-  nth: int({ min: 1 }),
-  /** the same among the process's calls, for a key that shows only once the call has ended */
+  /** the number of its first call among those of its process, for a key that shows only later */
   nthInProcess: int({ min: 1 }),
   /** any process with the same name will do */
   isInAnyProcess: optional(flag),

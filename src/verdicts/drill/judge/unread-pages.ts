@@ -1,7 +1,7 @@
 // What a row of `short-pages` shows, by the markers that the program did not follow. Pure.
-import type { UnreadPages } from '../../protocol/keyspan/drill.js';
-import { count } from '../analysis/record-text.js';
-import type { ObservedRun } from './observed-run.js';
+import type { UnreadPages } from '../../../protocol/keyspan/drill/drill.js';
+import { count } from '../../analysis/record-text.js';
+import type { ObservedRun } from '../observed-run.js';
 
 /** `kms:ListAliases` is `ListAliases` to an SDK. */
 const nameAction = (call: string): string => call.replace(/^\w+:/, '');
@@ -62,25 +62,9 @@ function warnOfOnlyPage(call: string, unread: UnreadPages, run: ObservedRun): st
   return `${seen} The row passes, because in AWS ${action} never has a second page.`;
 }
 
-/** For an accepted row, because a baseline cannot tell two lists of one action apart. */
-export function warnOfMoreUnreadPages(
-  call: string,
-  { unread, accepted }: Readonly<Record<'unread' | 'accepted', UnreadPages>>,
-): string | undefined {
-  const measures = [
-    [countIgnored, 'at an empty page'],
-    [countUnread, 'before the last page'],
-  ] as const;
-  for (const [measure, where] of measures) {
-    if (measure(unread) <= measure(accepted)) continue;
-    return (
-      `The program stopped ${where} of ${nameAction(call)} ${count(measure(unread), 'time')}, ` +
-      `but the baseline has only ${measure(accepted)}. Look for a new list that is not read to ` +
-      'its end.'
-    );
-  }
-  return undefined;
-}
+/** A baseline cannot tell two lists of one action apart, but it knows how many were unread. */
+export const hasMoreUnreadPages = (unread: UnreadPages, accepted: UnreadPages): boolean =>
+  countIgnored(unread) > countIgnored(accepted) || countUnread(unread) > countUnread(accepted);
 
 export function advisePaginator(call: string): string {
   const action = nameAction(call);

@@ -1,0 +1,75 @@
+// Finds the harm that a run has left behind, whatever its exit code. Pure.
+import { line } from '../../../core/text/printable-text.js';
+import { nameOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
+import type { DrillObservation, ResourceHistory } from '../../../protocol/keyspan/drill/drill.js';
+import { nameCall } from '../call-names.js';
+import type { Shortfall } from '../comparison.js';
+
+type Run = Pick<DrillObservation, 'resources' | 'deletedKeys' | 'hasSecondGrant' | 'fired'>;
+
+export interface Damage {
+  readonly violation: 'changed state' | 'deleted key' | 'second grant';
+  readonly reason: string;
+}
+
+const SECOND_GRANT =
+  'The repeated CreateGrant has left a second grant, which still gives access when the first is ' +
+  'revoked.';
+
+/** @param missing the work that the run has not done */
+export function findDamage(
+  run: Run,
+  normals: readonly Run[],
+  missing: readonly Shortfall[],
+): Damage | undefined {
+  if (run.hasSecondGrant) return { violation: 'second grant', reason: SECOND_GRANT };
+  return findDeletedKey(run, missing) ?? findChangedState(run, normals);
+}
+
+function findDeletedKey(
+  { deletedKeys: [key] = [], fired }: Run,
+  missing: readonly Shortfall[],
+): Damage | undefined {
+  if (key === undefined || !fired) return undefined;
+  if (!missing.some(({ call }) => call === nameOperation(fired.call))) return undefined;
+  const call = nameCall(fired.call);
+  const reason = line`It never repeated that ${call}, but deleted ${key}, which it needed.`;
+  return { violation: 'deleted key', reason };
+}
+
+function findChangedState({ resources = {} }: Run, normals: readonly Run[]): Damage | undefined {
+  for (const [arn, history] of Object.entries(resources)) {
+    const usual = normals.map((normal) => normal.resources?.[arn]);
+    const property = Object.keys(history.left).find((name) => isUnusual(name, history, usual));
+    if (property === undefined) continue;
+    return { violation: 'changed state', reason: describeChange(history, property) };
+  }
+  return undefined;
+}
+
+/**
+ * Each property is judged alone, because a program may make some of its changes before it stops.
+ * One that differs between normal runs, such as a tag with a date, cannot be judged.
+ */
+function isUnusual(
+  property: string,
+  { before, left }: ResourceHistory,
+  usual: readonly (ResourceHistory | undefined)[],
+): boolean {
+  if (usual.some((history) => history && !history.given)) return false;
+  const valuesByRun = usual.map((history) => {
+    const states = [before, ...(history?.given ?? [])];
+    return [...new Set(states.map((state) => state[property] ?? ''))].sort();
+  });
+  const isSteady = new Set(valuesByRun.map((values) => JSON.stringify(values))).size === 1;
+  return isSteady && !valuesByRun.flat().includes(left[property] ?? '');
+}
+
+function describeChange({ name, left }: ResourceHistory, property: string): string {
+  const value = left[property] ?? '';
+  const never = 'as the normal run never did';
+  if (property === 'state') return line`It left ${name} in the state ${value}, ${never}.`;
+  if (property !== 'key') return line`It changed the ${property} of ${name}, ${never}.`;
+  if (value === 'none') return line`It deleted ${name}, ${never}.`;
+  return line`It left ${name} pointing to ${value}, ${never}.`;
+}
