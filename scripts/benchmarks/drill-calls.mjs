@@ -8,7 +8,7 @@ import { execFileSync } from './deadlines.mjs';
 import { bareToken, compare, measure } from './softhsm.mjs';
 
 const ROUNDS = 7;
-const FAILURE = { name: 'cloudhsm-throttles', call: 'C_Digest', nth: 3_000 };
+const FAILURE = { name: 'cloudhsm-throttles', targets: [{ call: 'C_Digest', nth: 250 }] };
 /** the kind of calls, their number, the threads and the processes */
 const WORKLOADS = {
   'mixed calls': 'mixed 100000 1 1',

@@ -1,11 +1,13 @@
-// Measures what a drill adds to each row, beyond the command's own time, and what fault injection
-// costs a PKCS #11 application while no fault is pending.
-import { readFileSync } from 'node:fs';
+// Measures what a drill adds to each row, beyond the command's own time, what it saves by sharing
+// runs, and what fault injection costs a PKCS #11 application while no fault is pending.
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execFileSync } from './deadlines.mjs';
 import { middle } from './figures.mjs';
 
 const SERVICE = new URL('./drill-service.mjs', import.meta.url).pathname;
+const JOB = new URL('./drill-job.mjs', import.meta.url).pathname;
+const ALIASES = ['orders', 'invoices', 'letters', 'images'];
 const ROUNDS = 3;
 /** what a drill may add to each row */
 const ALLOWANCE_MS = 500;
@@ -35,5 +37,19 @@ export function drill({ root, program }) {
     );
     return { value, reference, ratio: value / reference };
   });
-  return [middle('drill row', 'ms', rows), middle('with --faults', 'signatures/s', rates)];
+  const seed = join(root, 'drill-seed.json');
+  writeFileSync(seed, JSON.stringify({ keys: ALIASES.map((alias) => ({ aliases: [alias] })) }));
+  const compareDrills = (...words) =>
+    Array.from({ length: ROUNDS }, () => {
+      const [value, reference] = [[], ['--exhaustive']].map((flags) =>
+        timed(() => run(['drill', '--no-softhsm', '--seed', seed, ...flags], ...words)),
+      );
+      return { value, reference, ratio: value / reference };
+    });
+  return [
+    middle('drill row', 'ms', rows),
+    middle('plain drill, KMS', 'ms', compareDrills(JOB)),
+    middle('plain drill, PKCS #11', 'ms', compareDrills(SERVICE, '12')),
+    middle('with --faults', 'signatures/s', rates),
+  ];
 }
