@@ -10,18 +10,20 @@ import { ExportReader } from './api-page/read-exports.mjs';
 const locate = (path) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 
 const MODULES = [
+  { name: 'keyspan', source: 'src/client/client.ts' },
   { name: 'keyspan/testing', source: 'src/testing/testing.ts' },
   { name: 'keyspan/testing/setup', source: 'src/testing/global-setup.ts' },
   { name: 'keyspan/vitest/config', source: 'src/testing/vitest/config.ts' },
-  { name: 'keyspan', source: 'src/client/client.ts' },
 ];
 
 const HEAD = `# JavaScript API
 
-This page lists the package's exports, which work with both \`import\` and \`require\`. It omits the
-[fixtures of \`keyspan/vitest\`](../guides/test-kits.md#test-with-vitest). For
-examples, see [Test kits](../guides/test-kits.md) and
-[the client library](../guides/client-library.md).
+The module \`keyspan\` is a client for KMS and for the users and keys on the HSMs. It keeps one
+WebSocket to the cluster, fails over when an HSM dies, and encrypts files and streams. The modules
+after it start and control installations in tests. All work with both \`import\` and \`require\`.
+For examples, see [the client library](../guides/client-library.md) and
+[Test kits](../guides/test-kits.md), which also has the
+[fixtures of \`keyspan/vitest\`](../guides/test-kits.md#test-with-vitest).
 
 ## Short forms of KMS's methods
 
@@ -35,10 +37,15 @@ The methods of \`client.kms\` take the same parameters as AWS's API. Some also h
 \`createKey\` returns \`KeyMetadata\` as AWS does, and copies its fields to the top level of the
 result.
 
-If you pass a string for a binary parameter, Keyspan reads the string as base64.
-
 ## What a call promises
 
+- A function refuses what it cannot honour, with \`KeyspanUsage\`: an unknown option, an unknown
+  field of a KMS request, or text for a binary parameter. You may pass a result of KMS on as a
+  request. Only \`client.call\` takes AWS's JSON as it is, with base64.
+- An encryption context is a plain object or a \`Map\`, and its values are strings.
+- A change takes effect at most once. If its answer was lost, and the first attempt may have caused
+  the repetition's refusal, the call fails with \`KeyspanOutcomeUnknown\`. That can happen with
+  HSM users, their keys and key stores. The error's \`cause\` is the refusal.
 - A call uses its arguments as they were when you made it, so you can reuse a buffer at once.
   Credentials, signals and a stream's source stay live. You can transfer a result to a worker.
 - \`timeoutMs\` and \`requestTimeoutMs\` include retries, reconnecting and a session's automatic
@@ -53,12 +60,8 @@ If you pass a string for a binary parameter, Keyspan reads the string as base64.
 - If the certificate from a client folder is refused, the client reads the folder again. It goes on
   if the folder has a new certificate for the same principal.
 
-The client reports these problems as warnings of the process:
-
-- \`KeyspanSubscriptionRefused\`: the client is refused, for example because its certificate was
-  revoked. Its subscriptions get no events until it is accepted again.
-- \`KeyspanIgnoredContext\`, once: an encryption context is not a plain object, and only its own
-  fields are used. Examples are a \`Map\` or a promise, for a stream or with the JSON subprotocol.
+If the client is refused, for example because its certificate was revoked, its subscriptions get no
+events until it is accepted again. The process emits the warning \`KeyspanSubscriptionRefused\`.
 
 ## How awsConfig differs from HTTP
 
@@ -79,25 +82,8 @@ only under Node.js.
 
 ## How a stream can lose data
 
-\`encryptStream\` cannot always detect that part of its source has already been consumed. In the
-following cases, it can encrypt incomplete data without reporting an error:
-
-- Your code began to read the source before calling \`encryptStream\`. Open the data again.
-- The stream had already ended. Node.js discards a child's unread output when the child exits, so do
-  not await anything between \`spawn\` and your call of \`encryptStream\` or \`pipeline\`.
-- Your server answered an upload before reading it. Keyspan notices this only if the source is the
-  HTTP/1 request itself, and not with HTTP/2 or a step in between. Encrypt first, and then respond.
-- An earlier step of the \`pipeline\` is a generator. It reads nothing until KMS has answered, and
-  by then a child's output or an upload may be gone. Use a \`Transform\`, which starts reading at
-  once.
-- Each retry creates a new wrapper around the same stream, such as \`file.pipe(createGzip())\`.
-  Reuse the first wrapper instead.
-- A wrapper like \`Readable.from(generator)\` has closed your generator. Pass the generator itself.
-- Other code also reads from the source, or from a stream that the source wraps. Give the data only
-  one reader.
-- Other code closes the source iterator before its end. To cancel, stop reading the output and leave
-  the source open.
-- An iterable returns the same iterator twice. Return a new iterator each time.
+\`encryptStream\` cannot see behind its source. If other code reads from your generator, or a new
+source wraps a stream or generator that was read before, the file is valid but lacks that data.
 
 <!-- generated from the types and doc comments by scripts/generate-pages -->
 `;

@@ -10,6 +10,7 @@ import {
   type AddressSources,
   type KnownAddresses,
 } from './address-sources.js';
+import { requireKnownOptions } from './calls/arguments.js';
 import { formatClusterUrl } from './remote/client-folder.js';
 
 export interface LookupOptions extends AddressSources {
@@ -36,6 +37,8 @@ export interface FoundCluster {
   readonly addresses: readonly string[];
 }
 
+const LOOKUP_OPTIONS = ['address', 'clusterId', 'tunnel', 'home', 'awsEndpoint', 'ca'];
+
 /** CloudHSM's ports, or none. An endpoint with another port is not an HSM's `EniIp`. */
 const HSM_PORTS: ReadonlySet<string> = new Set(['', '2223', '2224', '2225']);
 
@@ -48,6 +51,7 @@ const HSM_PORTS: ReadonlySet<string> = new Set(['', '2223', '2224', '2225']);
 export async function findCluster(
   options: LookupOptions & { readonly address?: string | undefined },
 ): Promise<FoundCluster | undefined> {
+  requireKnownOptions('findCluster', options, LOOKUP_OPTIONS);
   const { address, clusterId } = options;
   const sources = { ...options, awsEndpoint: options.awsEndpoint ?? options.tunnel };
   const known = await readAddresses(sources, (all) => select(all, address, clusterId).length > 0);

@@ -8,6 +8,7 @@ import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
 import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
+import { requireKnownOptions, requireObject } from './calls/arguments.js';
 import { toCallerError } from './calls/call-errors.js';
 import { detachBlobs } from './calls/own-memory.js';
 import { rememberRefusal } from './calls/refused-call.js';
@@ -18,6 +19,7 @@ import {
   type RequestDefaults,
 } from './calls/new-request.js';
 import { joinSignals } from './calls/signals.js';
+import { doubtRefusal, isAmbiguous } from './calls/unknown-outcome.js';
 import type { ConnectionEvents, EventData } from './events.js';
 import type { Connection, ConnectionOptions } from './connection/connection.js';
 import { Connector } from './connection/connector.js';
@@ -28,6 +30,7 @@ import { callDataPlane, type SessionOptions } from './hsm-login.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
 import { knownEndpoints } from './connection/known-endpoints.js';
 import {
+  CALL_OPTIONS,
   timeoutError,
   canRetry,
   Requests,
@@ -40,7 +43,12 @@ import {
 import { findRenewedCertificate } from './remote/renewed-certificate.js';
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
-import { Subscriptions, type EventListener } from './subscriptions.js';
+import {
+  Subscriptions,
+  type EventListener,
+  type SubscribeOptions,
+  type Subscription,
+} from './subscriptions.js';
 import { readTlsOptions } from './connection/tls-options.js';
 import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
 import {
@@ -57,6 +65,9 @@ export { KeyspanError } from '../core/errors.js';
 export type { ErrorCode } from '../core/errors.js';
 export { ServiceError } from './service-error.js';
 export { decryptStream, encryptStream } from './envelope/envelope.js';
+export type { ByteSource, DecryptOptions, EncryptOptions } from './envelope/envelope.js';
+export { decryptFile, encryptFile } from './envelope/envelope-files.js';
+export type { SubscribeOptions, Subscription } from './subscriptions.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';
@@ -146,10 +157,9 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
 
   /**
    * Connects to the first reachable ENI. If you omit `endpoints`, see `EnvironmentOptions`. If you
-   * pass URLs instead of options, the CA and the credentials come from the environment. Any other
-   * string and unknown options are ignored, and the process warns once.
-   * @throws ServiceError if the service rejects this client, or KeyspanError (KeyspanConnection) if
-   * no ENI is reachable
+   * pass URLs instead of options, the CA and the credentials come from the environment.
+   * @throws ServiceError if the service rejects this client. Throws KeyspanError (KeyspanUsage) for
+   * an unknown option, or (KeyspanConnection) if no ENI is reachable
    */
   static connect(
     options?: ClientOptions | EnvironmentOptions | EndpointUrls,
@@ -194,11 +204,12 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   /**
-   * Sends a request. Binary parameters and results are Uint8Arrays, unless you chose the JSON
-   * subprotocol.
+   * Sends a request. Binary parameters are Uint8Arrays, or base64 as in AWS's JSON. Binary results
+   * are Uint8Arrays, unless you chose the JSON subprotocol.
    * @throws ServiceError if the service rejects the request. Throws KeyspanError
-   * (KeyspanConnection, KeyspanDeadlineExceeded, ValidationException or ThrottlingException) if the
-   * request fails in the client. If `signal` is aborted, throws the signal's reason
+   * (KeyspanUsage, KeyspanConnection, KeyspanDeadlineExceeded, KeyspanOutcomeUnknown,
+   * ValidationException or ThrottlingException) if the request fails in the client. If `signal` is
+   * aborted, throws the signal's reason
    */
   call(action: string, params: object = {}, options: CallOptions = {}): Promise<Answer> {
     return this.#call({ action, params, options, isFromSdk: false });
@@ -229,15 +240,16 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   }
 
   /**
-   * Subscribes to events (`hsm`, `cluster`, ...) until the returned subscription is disposed. The
-   * subscription survives a failover, but events that occur during the failover are lost. If the
-   * client is refused later, the process emits the warning `KeyspanSubscriptionRefused`.
+   * Subscribes to the events `hsm`, `cluster` or `endpoints`. After each reconnection, the listener
+   * gets an event for each HSM or cluster whose state differs from the last one that it has heard.
+   * If the client is refused later, the process emits the warning `KeyspanSubscriptionRefused`.
    */
   async subscribe<Name extends string>(
     events: readonly Name[],
     listener: (event: string, data: EventData<Name>) => void,
-  ): Promise<AsyncDisposable> {
-    return await this.#subscriptions.add(events, listener as EventListener);
+    options: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    return await this.#subscriptions.add(events, listener as EventListener, options);
   }
 
   /**
@@ -245,6 +257,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
    * until each pending request is answered or times out.
    */
   async close(options: { readonly drain?: boolean } = {}): Promise<void> {
+    requireKnownOptions('close', options, ['drain']);
     if (options.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
@@ -260,6 +273,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
 
   async #call(invocation: Invocation): Promise<SdkAnswer> {
     if (isInsideArguments()) await Promise.resolve();
+    requireObject('The parameters of a call', invocation.params);
+    requireKnownOptions('A call', invocation.options, CALL_OPTIONS);
     const signal = joinSignals(invocation.options);
     signal?.throwIfAborted();
     let request: Request<Connection> | undefined;
@@ -351,6 +366,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     this.#requests.remove(request);
     const result = (response['result'] ?? {}) as Record<string, unknown>;
     if (request.isFromSdk) return request.settlement.resolve({ result, requestId });
+    // at once, because the next message may be a newer event
+    if (result['Current']) this.#subscriptions.catchUp(result['Current'] as never);
     detachBlobs(result);
     request.settlement.resolve(typeof hsm === 'string' ? { result, hsm } : { result });
   }
@@ -372,6 +389,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     const refusal = readServiceError(error, requestId);
     if (isTransient(refusal.code) && !forbidsRetry(error) && canRetry(request)) {
       request.refusal = refusal;
+      request.mayHaveRun ||= isAmbiguous(refusal.code);
       this.#requests.postpone(request, monotonic() + backoffMs(request.sends));
       return;
     }
@@ -383,7 +401,10 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
       return this.#lost(via, refusal);
     }
     this.#requests.remove(request);
-    request.settlement.reject(refusal);
+    // a session logs in again after HsmNotLoggedIn, and then has the same doubt
+    const isDoubtful =
+      request.isForgotten && request.mayHaveRun && refusal.code !== 'HsmNotLoggedIn';
+    request.settlement.reject(isDoubtful ? doubtRefusal(refusal) : refusal);
   }
 
   #lost(connection: Connection, reason: Error): void {

@@ -2,6 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import type { LookupOptions } from './address-lookup.js';
 import type { ClientIdentity } from './connection/connection.js';
+import { usageError } from './calls/arguments.js';
 import { copyBytes } from './calls/own-memory.js';
 import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
@@ -101,8 +102,6 @@ function copyOption(name: string, value: unknown): unknown {
   const isList = Array.isArray(value) && (name === 'endpoints' || name === 'ca');
   return isList ? value.map((item) => copyOption('', item)) : value;
 }
-
-const usageError = (message: string): KeyspanError => new KeyspanError('KeyspanUsage', message);
 
 /**
  * Adds what the environment says, and checks that the options fit together.

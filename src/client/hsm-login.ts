@@ -12,10 +12,12 @@ import {
   type HsmSessionResults,
 } from '../protocol/hsm/session.js';
 import type { ChangedUser } from '../protocol/hsm/session-results.js';
+import { readBytes, requireKnownOptions, usageError } from './calls/arguments.js';
 import { copyCallOptions, RefusedCall, takeRefusal } from './calls/refused-call.js';
+import { readSessionRequest } from './calls/request-fields.js';
 import { SharedWait } from './calls/shared-wait.js';
 import { decodeBlob } from './kms-actions.js';
-import type { Answer, CallOptions } from './requests.js';
+import { CALL_OPTIONS, type Answer, type CallOptions } from './requests.js';
 import { isTransient } from './retry.js';
 import { ServiceError } from './service-error.js';
 
@@ -33,6 +35,8 @@ export interface SessionOptions {
    */
   readonly secondFactor?: (token: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 }
+
+const SESSION_OPTIONS = ['username', 'password', 'role', 'cluster', 'secondFactor'];
 
 /** The client through which an `HsmSession` sends its requests. */
 export interface SessionCaller {
@@ -68,7 +72,7 @@ const hasEnded = (error: unknown): boolean =>
 
 /** Whether the request may have been performed, at least on some HSMs. */
 const mayHaveSucceeded = (error: unknown): boolean =>
-  !(error instanceof ServiceError) || AMBIGUOUS.has(error.code);
+  error instanceof ServiceError ? AMBIGUOUS.has(error.code) : !hasCode('KeyspanUsage')(error);
 const AMBIGUOUS = new Set(['KeyspanRefused', 'VaultTimeout', 'InternalFailure']);
 
 const loggedOut = (): KeyspanError =>
@@ -98,6 +102,9 @@ export class HsmLogin {
   #refusal: unknown;
 
   constructor(caller: SessionCaller, options: SessionOptions) {
+    requireKnownOptions('session', options, SESSION_OPTIONS);
+    if (typeof options.username !== 'string' || typeof options.password !== 'string')
+      throw usageError('A session needs a username and a password, as strings.');
     this.#caller = caller;
     this.cluster = options.cluster;
     this.#secondFactor = options.secondFactor;
@@ -126,6 +133,7 @@ export class HsmLogin {
   }
 
   async logout(options?: CallOptions): Promise<void> {
+    requireKnownOptions('logout', options ?? {}, CALL_OPTIONS);
     if (this.#isLoggedOut) return;
     this.#isLoggedOut = true;
     try {
@@ -135,23 +143,26 @@ export class HsmLogin {
     }
   }
 
-  call<A extends HsmSessionAction>(
+  async call<A extends HsmSessionAction>(
     action: A,
     request: object,
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
-    if (this.#isLoggedOut) return Promise.reject(loggedOut());
     const name = this.#loginId;
+    const sent = this.#addLogin(readSessionRequest(request));
     // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
-    const once = withIdempotencyToken(action, request, copyCallOptions(options));
-    const sent = this.#addLogin(request);
-    return this.#ask(action, sent, once).catch(async (error: unknown) => {
+    const once = withIdempotencyToken(action, sent, copyCallOptions(options));
+    try {
+      return await this.#ask(action, sent, once);
+    } catch (error) {
       if (!hasEnded(error)) throw error;
       const rest = new RefusedCall(error, sent, once);
-      await this.#renew(name, error, rest);
-      return await this.#askAgain(action, rest.params, rest.options);
-    });
+      return await rest.finish(async () => {
+        await this.#renew(name, error, rest);
+        return await this.#askAgain(action, rest.params, rest.options);
+      });
+    }
   }
 
   /** Like `call`, but for an action that uses two logins, either of which may have expired. */
@@ -168,12 +179,14 @@ export class HsmLogin {
     } catch (error) {
       if (!hasEnded(error)) throw error;
       const rest = new RefusedCall(error, sent, once);
-      // probe both so that only the expired login is renewed; renewing the other would lose its
-      // session keys
-      await this.call('HsmInfo', {}, rest.stepOptions);
-      await to.call('HsmInfo', {}, rest.stepOptions);
-      const params = { ...rest.params, destination: to.#current() };
-      return await this.#askAgain(action, params, rest.options);
+      return await rest.finish(async () => {
+        // probe both so that only the expired login is renewed; renewing the other would lose its
+        // session keys
+        await this.call('HsmInfo', {}, rest.stepOptions);
+        await to.call('HsmInfo', {}, rest.stepOptions);
+        const params = { ...rest.params, destination: to.#current() };
+        return await this.#askAgain(action, params, rest.options);
+      });
     }
   }
 
@@ -260,7 +273,10 @@ export class HsmLogin {
     const signed: SignedToken[] = [];
     for (const { token: blob } of tokens) {
       const token = decodeBlob(blob);
-      signed.push({ token, signature: await secondFactor(token) });
+      signed.push({
+        token,
+        signature: readBytes('The result of secondFactor', await secondFactor(token)),
+      });
     }
     return signed;
   }

@@ -1,4 +1,5 @@
 import type { ListedToken, QuorumValues, UnsignedToken } from '../protocol/hsm/session-results.js';
+import { readBytes } from './calls/arguments.js';
 import { decodeBlob } from './kms-actions.js';
 import type { CallOptions } from './requests.js';
 import type { ActionParams, HsmLogin } from './hsm-login.js';
@@ -8,7 +9,7 @@ import type { ActionParams, HsmLogin } from './hsm-login.js';
  * SHA-256.
  */
 export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array =>
-  Buffer.concat(tokens.map(({ token }) => token));
+  Buffer.concat(tokens.map(({ token }) => readBytes('A token', token)));
 
 /** Quorum authentication: operations that M of N users must approve. */
 export class HsmQuorum {

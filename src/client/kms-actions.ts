@@ -2,7 +2,9 @@ import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
 import { KMS_ACTIONS, KMS_SCHEMAS, type KmsAction, type KmsAnswer } from '../protocol/aws/kms.js';
 import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
+import { requireKnownOptions } from './calls/arguments.js';
 import { copyBytes } from './calls/own-memory.js';
+import { readKmsRequest } from './calls/request-fields.js';
 import type { Answer, CallOptions } from './requests.js';
 
 export type { KmsAction } from '../protocol/aws/kms.js';
@@ -96,10 +98,10 @@ interface ShortForm {
 }
 
 const keyId = (KeyId: string): object => ({ KeyId });
-const toAliasParams = ({ name, targetKeyId }: AliasTarget): object => ({
-  AliasName: name,
-  TargetKeyId: targetKeyId,
-});
+function toAliasParams(alias: AliasTarget): object {
+  requireKnownOptions('An alias', alias, ['name', 'targetKeyId']);
+  return { AliasName: alias.name, TargetKeyId: alias.targetKeyId };
+}
 
 const SHORT_FORMS: { readonly [A in KmsAction]?: ShortForm } = {
   DescribeKey: { params: keyId, result: ({ KeyMetadata }) => KeyMetadata },
@@ -141,30 +143,9 @@ function createMethod(
       const result = await perform(short.params(request as never), options);
       return short.result?.(result);
     }
-    warnAboutString(action, request as Record<string, unknown> | null);
-    const result = await perform(request as object, options);
+    const result = await perform(readKmsRequest(action, request, KMS_ACTIONS[action]), options);
     return action === 'CreateKey' ? { ...(result['KeyMetadata'] as object), ...result } : result;
   };
-}
-
-/** The blobs for which a caller may pass text by mistake. */
-const CONTENT_FIELDS = ['Plaintext', 'Message'];
-let hasWarnedAboutString = false;
-
-/** A string is not refused, because programs may pass base64 on purpose. */
-function warnAboutString(
-  action: KmsAction,
-  request: Readonly<Record<string, unknown>> | null,
-): void {
-  if (hasWarnedAboutString) return;
-  const field = CONTENT_FIELDS.find((name) => typeof request?.[name] === 'string');
-  if (field === undefined) return;
-  hasWarnedAboutString = true;
-  process.emitWarning(
-    `The ${field} of ${action} is a string, which Keyspan reads as base64 and not as text. ` +
-      "Pass bytes instead: Buffer.from(text), or Buffer.from(text, 'base64').",
-    { code: 'KeyspanStringAsBase64' },
-  );
 }
 
 const listBlobFields = (fields: Fields): [string, Field][] =>

@@ -35,6 +35,8 @@ export interface CallOptions {
   readonly retries?: boolean;
 }
 
+export const CALL_OPTIONS = ['timeoutMs', 'token', 'signal', 'abortSignal', 'retries'] as const;
+
 /** Settles the promise of a request. */
 export interface Settlement {
   resolve: (answer: SdkAnswer) => void;
@@ -51,6 +53,10 @@ export interface Request<Via> {
   readonly workDeadline?: Deadline | undefined;
   /** whether it may be sent more than once */
   readonly retries: boolean;
+  /** whether it is a change whose answer a daemon forgets when it restarts */
+  readonly isForgotten: boolean;
+  /** whether an earlier attempt may have taken effect */
+  mayHaveRun: boolean;
   /** AWS's SDK decides by itself which errors to retry, and needs the request's id */
   readonly isFromSdk: boolean;
   /** it goes to the front of the queue */
@@ -165,6 +171,7 @@ export class Requests<Via> {
     for (const request of final) this.remove(request);
     for (const request of lost) {
       request.via = undefined;
+      request.mayHaveRun = true;
       if (request.state === 'in flight') this.#wait(request);
     }
     return final;

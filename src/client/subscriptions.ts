@@ -1,12 +1,24 @@
 import { pause } from '../core/deadline.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { reportUncaught } from './calls/call-errors.js';
+import { requireKnownOptions, usageError } from './calls/arguments.js';
 import { isTransient } from './retry.js';
 import { ServiceError } from './service-error.js';
+import { Subscriber, type EventListener, type PresentState } from './subscriber.js';
 
-/** Receives an event; `data` depends on the event. */
-export type EventListener = (event: string, data: Readonly<Record<string, unknown>>) => void;
+export type { EventListener };
+
+/** The options of `subscribe`. */
+export interface SubscribeOptions {
+  /** if `true`, the listener gets the present state of each HSM or cluster as its first events */
+  readonly current?: boolean;
+}
+
+/** The result of `subscribe`. Disposing of it closes it. */
+export interface Subscription extends AsyncDisposable {
+  /** Ends the subscription. The listener gets no further event. */
+  close(): void;
+}
 
 /** The client that subscriptions use. */
 interface Caller {
@@ -15,15 +27,10 @@ interface Caller {
   callFirst(action: string, params: object, signal: AbortSignal): Promise<unknown>;
 }
 
-interface Subscription {
-  readonly events: readonly string[];
-  readonly listener: EventListener;
-}
-
 /** The active subscriptions. They are renewed on every new connection. */
 export class Subscriptions {
   readonly #caller: Caller;
-  readonly #all = new Set<Subscription>();
+  readonly #all = new Set<Subscriber>();
   #renewal: AbortController | undefined;
   /** whether the application knows that no events arrive */
   #hasWarned = false;
@@ -33,31 +40,39 @@ export class Subscriptions {
   }
 
   /** @throws ServiceError when the service refuses, KeyspanError when there are too many */
-  async add(events: readonly string[], listener: EventListener): Promise<AsyncDisposable> {
+  async add(
+    events: readonly string[],
+    listener: EventListener,
+    options: SubscribeOptions,
+  ): Promise<Subscription> {
+    if (!Array.isArray(events) || typeof listener !== 'function')
+      throw usageError(
+        "subscribe takes a list and a listener, as in subscribe(['hsm'], listener).",
+      );
+    requireKnownOptions('subscribe', options, ['current']);
     if (this.#all.size >= LIMITS.subscriptions_max) {
       throw new KeyspanError('LimitExceededException', 'too many subscriptions');
     }
-    const subscription = { events: [...events], listener };
-    this.#all.add(subscription);
+    const subscriber = new Subscriber(events, listener, options.current === true);
+    const close = (): void => {
+      this.#all.delete(subscriber);
+      subscriber.close();
+    };
+    this.#all.add(subscriber);
     try {
-      await this.#caller.call('Subscribe', { Events: subscription.events });
+      await this.#caller.call('Subscribe', { Events: subscriber.events });
     } catch (error) {
-      this.#all.delete(subscription);
+      close();
       throw error;
     }
-    return {
-      [Symbol.asyncDispose]: async () => {
-        this.#all.delete(subscription);
-        await Promise.resolve();
-      },
-    };
+    return { close, [Symbol.asyncDispose]: () => Promise.resolve(close()) };
   }
 
   /** Renews all subscriptions on a new connection, and keeps trying until `stopRenewing`. */
   async renew(): Promise<void> {
     const { signal } = (this.#renewal = new AbortController());
     while (this.#all.size > 0 && !signal.aborted) {
-      const events = new Set([...this.#all].flatMap((subscription) => subscription.events));
+      const events = new Set([...this.#all].flatMap((subscriber) => subscriber.events));
       try {
         await this.#caller.callFirst('Subscribe', { Events: [...events] }, signal);
         this.#hasWarned = false;
@@ -91,18 +106,12 @@ export class Subscriptions {
     );
   }
 
-  /**
-   * Delivers an event to the listeners that subscribed to it or to its family (`hsm` includes
-   * `hsm.lost`).
-   */
   notify(event: string, data: Readonly<Record<string, unknown>>): void {
-    const family = event.split('.', 1)[0] ?? event;
-    for (const { events, listener } of this.#all) {
-      try {
-        if (events.includes(event) || events.includes(family)) listener(event, { ...data });
-      } catch (error) {
-        reportUncaught(error);
-      }
-    }
+    for (const subscriber of this.#all) subscriber.hear(event, data);
+  }
+
+  /** Tells the listeners what has changed while they could not hear it. */
+  catchUp(present: PresentState): void {
+    for (const subscriber of this.#all) subscriber.catchUp(present);
   }
 }

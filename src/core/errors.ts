@@ -185,6 +185,7 @@ export const ERRORS = {
   KeyspanDeadlineExceeded: 'the deadline passed',
   KeyspanFaultNotFired: 'a test has ended, but a fault that it injected never fired',
   KeyspanNotRunning: 'no daemon is running for this home',
+  KeyspanOutcomeUnknown: 'the answer to a change was lost, so it may or may not have been made',
   KeyspanRefused: "the daemon's current state does not allow the request",
   KeyspanUnavailable: 'a machine of the installation cannot be reached; the request had no effect',
   KeyspanUsage: 'the command was called incorrectly',

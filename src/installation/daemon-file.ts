@@ -4,7 +4,7 @@ import { rewordError } from '../core/errors.js';
 import { expandTilde } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import { readInputFile, withFile } from '../core/text/input-file.js';
-import { findTarget } from '../terminal/file-target.js';
+import { findTarget } from '../core/files/path-target.js';
 import { createTemporaryFolder } from '../home/temporary-folder.js';
 
 /**

@@ -6,67 +6,21 @@ import {
   openSync,
   readdirSync,
   readlinkSync,
-  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
   type Stats,
 } from 'node:fs';
-import { basename, dirname, isAbsolute, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
+import { findTarget, type FileTarget } from '../core/files/path-target.js';
 import { FileError, withFile } from '../core/text/input-file.js';
 import { printable } from '../core/text/printable-text.js';
-
-/** What a path that the user gave refers to. */
-export type FileTarget =
-  /** a regular file, or none yet; `path` has no symbolic links */
-  | { readonly kind: 'file'; readonly path: string; readonly mode: number | undefined }
-  /** a file or socket that this process has open; reopening it would lose its position */
-  | { readonly kind: 'descriptor'; readonly fd: number }
-  /** a pipe, a device or another process's open file, which must not be replaced or truncated */
-  | { readonly kind: 'stream'; readonly path: string }
-  | { readonly kind: 'folder' };
 
 /** What a command gets for `-` as its output file. It works even if /dev lacks this link. */
 export const STANDARD_OUTPUT = '/dev/stdout';
 
-const DESCRIPTOR = /^(?:\/dev|\/proc\/(\d+)(?:\/task\/\d+)?)\/fd\/(\d+)$/;
-
-/**
- * Follows symbolic links one by one, because `realpath` would go past /dev/fd/N to the file that
- * the shell has opened, and fails for a link to a file that does not exist yet.
- * @throws the system's error
- */
-export function findTarget(given: string): FileTarget {
-  // this fails for a loop of links
-  const found = statSync(given, { throwIfNoEntry: false });
-  if (found?.isDirectory() || given.endsWith('/')) return { kind: 'folder' };
-  for (let next = given; ;) {
-    const folder = realpathSync.native(dirname(next));
-    const path = join(folder, basename(next));
-    const [, pid = process.pid, fd] = DESCRIPTOR.exec(path) ?? [];
-    if (fd !== undefined) {
-      return Number(pid) === process.pid ? ownDescriptor(Number(fd), path) : stream(path);
-    }
-    if (!lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
-      if (found && !found.isFile()) return stream(path);
-      return { kind: 'file', path, mode: found && found.mode & 0o777 };
-    }
-    const link = readlinkSync(path);
-    next = isAbsolute(link) ? link : `${folder}/${link}`;
-  }
-}
-
-const stream = (path: string): FileTarget => ({ kind: 'stream', path });
-
 const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.ino === b.ino;
-
-function ownDescriptor(fd: number, path: string): FileTarget {
-  const found = fstatSync(fd);
-  // a pipe is reopened, since its descriptor may be non-blocking
-  return fd <= 2 || found.isFile() || found.isSocket() ? { kind: 'descriptor', fd } : stream(path);
-}
 
 /**
  * Like `findTarget`, but for an output path.

@@ -333,7 +333,7 @@ test('listeners receive events, even after a reconnect', async () => {
   const serve: Behaviour = ({ request, answer, send }) => {
     answer({});
     if (request.action !== 'Subscribe') return;
-    send({ event: 'hsm.lost', data: { Id: 'hsm-a' } });
+    send({ event: 'hsm', data: { Id: 'hsm-a' } });
     send({ event: 'key', data: {} });
   };
   const [a, b] = [await eni(serve), await eni(serve)];
@@ -345,7 +345,7 @@ test('listeners receive events, even after a reconnect', async () => {
   await eventually(() => heard.length === 1);
   await a.stop();
   await eventually(() => heard.length === 2);
-  expect(heard).toEqual(['hsm.lost hsm-a', 'hsm.lost hsm-a']);
+  expect(heard).toEqual(['hsm hsm-a', 'hsm hsm-a']);
   expect(b.requests[0]).toMatchObject({ action: 'Subscribe', params: { Events: ['hsm'] } });
   await subscription[Symbol.asyncDispose]();
   await b.stop();

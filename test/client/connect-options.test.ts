@@ -39,7 +39,7 @@ beforeEach(async () => {
 });
 
 /**
- * Evaluates the calls in a new process, because a process warns only once.
+ * Evaluates the calls in a new process, which has the environment of `keyspan env`.
  * @returns the endpoint or the error code of each call, and the warnings
  */
 async function connect(...calls: readonly string[]) {
@@ -91,22 +91,19 @@ test('a URL that refuses the client is not replaced by the environment', async (
   expect(outcomes).toEqual(['KeyspanConnection']);
 });
 
-test.each([
-  ["'http://user:secret@127.0.0.1:1'", 'not a wss:// URL'],
-  ["['wss://127.0.0.1:1', 'secret']", 'not a wss:// URL'],
-  ['[]', 'not a wss:// URL'],
-  ['[Object.create(null)]', 'not a wss:// URL'],
-  ["{ region: 'eu-west-1', endpoint: 'secret', silenceMs: 9000 }", 'options: region, endpoint.'],
-  ["process.env.KEYSPAN_ENDPOINTS, { credentials: 'secret' }", 'second argument'],
-])('connect(%s) uses the environment, and the process warns once', async (given, text) => {
-  const { outcomes, warnings } = await connect(`connect(${given})`, `connect(${given})`);
-  expect(outcomes).toEqual([usual, usual]);
-  expect(warnings).toEqual([expect.stringContaining(text)]);
-  expect(warnings[0]).toContain('wss://ADDRESS:PORT/v1/REGION');
-  expect(warnings[0]).not.toContain('secret');
+test('connect refuses an argument that it would ignore', async () => {
+  const calls = [
+    "connect('http://127.0.0.1:1')",
+    "connect(['wss://127.0.0.1:1', 'other'])",
+    'connect([])',
+    'connect([Object.create(null)])',
+    "connect({ region: 'eu-west-1', silenceMs: 9000 })",
+    "connect(process.env.KEYSPAN_ENDPOINTS, { credentials: 'secret' })",
+  ];
+  expect((await connect(...calls)).outcomes).toEqual(calls.map(() => 'KeyspanUsage'));
 });
 
-test('known options and undefined values cause no warning', async () => {
+test('known options and undefined values are accepted', async () => {
   const calls = [
     'connect()',
     'Promise.resolve().then(connect)',

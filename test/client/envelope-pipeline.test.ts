@@ -42,10 +42,10 @@ async function receiveUpload(body: Buffer): Promise<[IncomingMessage, ServerResp
   return (await once(server, 'request')) as [IncomingMessage, ServerResponse];
 }
 
-test('the error for a second reader advises a Transform', async () => {
+test('the error for a second reader advises a Transform', () => {
   const source = Readable.from([Buffer.from('hello')]).resume();
-  const kms = { generateDataKey: () => once(source, 'end').then(grantKey) };
-  await expect(buffer(encryptStream(kms, source, { keyId: 'k' }))).rejects.toThrow('a Transform');
+  const kms = { generateDataKey: grantKey };
+  expect(() => encryptStream(kms, source, { keyId: 'k' })).toThrow('a Transform');
 });
 
 describe.each([12, 3_000_000])('a Transform hashes and passes on all %i bytes', (length) => {

@@ -93,13 +93,13 @@ describe.each([
     expect(source.errored).toMatchObject({ code: 'ENOENT' });
   });
 
-  test('neither reads nor calls KMS until its output is read', async () => {
+  test('takes its source at once, but calls KMS only when its output is read', async () => {
     const source = openSource();
     const answer = vi.fn(grantKey);
     transform(source, answer);
     await setImmediate();
     expect(answer).not.toHaveBeenCalled();
-    expect(source.readableDidRead).toBe(false);
+    expect(source.readableDidRead).toBe(true);
   });
 
   test('lets an HTTP server respond if KMS fails for the body of a request', async () => {
@@ -114,10 +114,9 @@ describe.each([
   });
 });
 
-// envelope-retry.test.ts covers what encryptStream does instead
-test('decryptStream releases the source at once if KMS fails', async () => {
+test.each([encrypt, decrypt])('%o destroys the source if KMS fails', async (transform) => {
   const source = openSource();
-  await expect(buffer(decrypt(source, refuseKey))).rejects.toThrow('KMS has refused');
+  await expect(buffer(transform(source, refuseKey))).rejects.toThrow('KMS has refused');
   expect(source.destroyed).toBe(true);
 });
 

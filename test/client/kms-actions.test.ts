@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { kmsActions, type KmsActions } from '../../src/client/kms-actions.js';
 import { isKmsAction, KMS_ACTIONS } from '../../src/protocol/aws/kms.js';
@@ -78,39 +77,4 @@ test('generateRandom accepts a plain number of bytes', async () => {
   expect(await kms.generateRandom(3)).toEqual(bytes);
   expect(await kms.generateRandom({ NumberOfBytes: 3 })).toEqual({ Plaintext: bytes });
   expect(calls.map(([, params]) => params)).toEqual([{ NumberOfBytes: 3 }, { NumberOfBytes: 3 }]);
-});
-
-/** Calls a method of two clients in a new process, and prints the parameters that they send. */
-function callInNewProcess(method: string, requestCode: string) {
-  const library = new URL('../../dist/client/kms-actions.js', import.meta.url);
-  const program = `
-    import { kmsActions } from ${JSON.stringify(library)};
-    async function call(action, params) {
-      console.log(JSON.stringify(params));
-      return { result: { CiphertextBlob: 'AQL/', Plaintext: 'AQL/', Signature: 'AQL/' } };
-    }
-    await kmsActions({ call }).${method}(${requestCode});
-    await kmsActions({ call }).${method}(${requestCode});`;
-  return spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
-    encoding: 'utf8',
-  });
-}
-
-test.each([
-  ['encrypt', 'Plaintext'],
-  ['sign', 'Message'],
-  ['verifyMac', 'Message'],
-])('%s sends a string as %s unchanged, and the process warns once', (method, field) => {
-  const request = JSON.stringify({ [field]: 'password' });
-  const { stdout, stderr } = callInNewProcess(method, request);
-  expect(stdout).toBe(`${request}\n${request}\n`);
-  expect(stderr.match(/\[KeyspanStringAsBase64\].*/g)).toEqual([expect.stringContaining(field)]);
-  expect(stderr).not.toContain('password');
-});
-
-test.each([
-  ['encrypt', "{ Plaintext: Buffer.from('password') }"],
-  ['decrypt', "{ CiphertextBlob: 'AQL/' }"],
-])('%s(%s) causes no warning', (method, requestCode) => {
-  expect(callInNewProcess(method, requestCode)).toMatchObject({ status: 0, stderr: '' });
 });

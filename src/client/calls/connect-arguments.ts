@@ -1,7 +1,7 @@
-// Reads the arguments of `connect`, and warns about those that have no effect. They are not
-// refused, because a program may pass options that it shares with another library.
+// Reads the arguments of `connect`, and refuses those that would have no effect.
 import type { FoundCluster } from '../address-lookup.js';
 import type { ClientOptions, EnvironmentOptions } from '../connect-options.js';
+import { requireKnownOptions, requireObject, usageError } from './arguments.js';
 
 /** A `wss://` URL, or several in an array or separated by commas. */
 export type EndpointUrls = string | URL | readonly string[];
@@ -33,30 +33,25 @@ const KNOWN_OPTIONS: Record<keyof ClientOptions | keyof EnvironmentOptions, true
 };
 const WSS_URL = /^wss:\/\//i;
 
+/** @throws KeyspanError KeyspanUsage */
 export function readConnectArguments(
   first: ClientOptions | EnvironmentOptions | EndpointUrls,
   second: unknown,
 ): ConnectArguments {
   // `map` passes a number here
-  if (typeof second === 'object' && second !== null) warnAboutIgnored('its second argument');
+  if (typeof second === 'object' && second !== null)
+    throw usageError('connect takes one argument. Put the URLs into the option endpoints.');
   if (isTextOrList(first)) {
     const items: unknown[] = [first].flat();
     const urls = items.every(isText) ? splitUrls(items.join()) : [];
     if (urls.length > 0 && urls.every((url) => WSS_URL.test(url))) return { options: {}, urls };
-    warnAboutIgnored('its argument, which is not a wss:// URL or a list of them');
-    return { options: {} };
+    throw usageError('connect takes options, or URLs of the form wss://ADDRESS:PORT/v1/REGION.');
   }
-  const unknown = listUnknownOptions(first);
-  if (unknown.length > 0) warnAboutIgnored(`these unknown options: ${unknown.join(', ')}`);
+  requireObject('The options of connect', first);
+  const known = [...Object.keys(KNOWN_OPTIONS), ...listRedundantFields(first)];
+  requireKnownOptions('connect', first, known);
+  if (first.mtls) requireKnownOptions('mtls', first.mtls, ['certificate', 'privateKey']);
   return { options: first };
-}
-
-export function listUnknownOptions(options: object): string[] {
-  const redundant = listRedundantFields(options);
-  return Object.entries(options)
-    .filter(([name, value]) => value !== undefined && !Object.hasOwn(KNOWN_OPTIONS, name))
-    .map(([name]) => name)
-    .filter((name) => !redundant.includes(name));
 }
 
 /**
@@ -74,17 +69,3 @@ const isText = (value: unknown): boolean => typeof value === 'string' || value i
 const isTextOrList = (value: unknown): value is EndpointUrls =>
   isText(value) || Array.isArray(value);
 const splitUrls = (list: string): string[] => list.split(/[\s,]+/).filter((url) => url !== '');
-
-let hasWarned = false;
-
-/** @param what must not quote a value, which may be a secret */
-function warnAboutIgnored(what: string): void {
-  if (hasWarned) return;
-  hasWarned = true;
-  process.emitWarning(
-    `KeyspanClient.connect ignores ${what}. To choose a cluster or a region, pass only a URL, ` +
-      'as wss://ADDRESS:PORT/v1/REGION, or set KEYSPAN_ENDPOINTS. For other settings, pass only ' +
-      'an object with the fields of ClientOptions or EnvironmentOptions.',
-    { code: 'KeyspanIgnoredArgument' },
-  );
-}

@@ -6,6 +6,7 @@ import type { Subprotocol } from '../../protocol/keyspan/client-frames.js';
 import type { CallOptions, Request, Settlement } from '../requests.js';
 import { needsToken } from '../retry.js';
 import { encodeRequest } from './request-encoding.js';
+import { isForgottenChange } from './unknown-outcome.js';
 
 /** What an application asks for. */
 export interface Invocation {
@@ -60,6 +61,8 @@ function buildRequest<Via>(
     deadline: deadlineIn(options.timeoutMs ?? (isWork ? slowMs : defaults.timeoutMs)),
     workDeadline: isWork ? deadlineIn(LIMITS.work_answer_timeout_ms) : undefined,
     retries: options.retries ?? true,
+    isForgotten: isForgottenChange(action, token),
+    mayHaveRun: false,
     isFromSdk,
     isUrgent,
     settlement,

@@ -4,11 +4,16 @@ import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
-import type { CallOptions, Request } from '../requests.js';
+import { CALL_OPTIONS, type CallOptions, type Request } from '../requests.js';
+import { requireObject } from './arguments.js';
 import type { SharedWait } from './shared-wait.js';
 import { joinSignals } from './signals.js';
+import { doubtRefusal } from './unknown-outcome.js';
 
-type SentRequest = Pick<Request<unknown>, 'message' | 'deadline' | 'workDeadline'>;
+type SentRequest = Pick<
+  Request<unknown>,
+  'message' | 'deadline' | 'workDeadline' | 'isForgotten' | 'mayHaveRun'
+>;
 
 interface Refusal {
   readonly request: SentRequest;
@@ -33,8 +38,9 @@ export function takeRefusal(error: unknown): Refusal | undefined {
 /** Copies the options, including those that are getters of a class. Signals stay live. */
 export function copyCallOptions(options: CallOptions | undefined): CallOptions {
   if (options === undefined) return {};
+  requireObject('The options of a call', options);
   const copy: Record<string, unknown> = { ...options };
-  for (const name of ['timeoutMs', 'token', 'signal', 'abortSignal', 'retries'] as const) {
+  for (const name of CALL_OPTIONS) {
     if (!(name in copy) && options[name] !== undefined) copy[name] = options[name];
   }
   return copy;
@@ -78,6 +84,16 @@ export class RefusedCall {
   waitFor(login: SharedWait): Promise<void> {
     const signal = joinSignals(this.#options);
     return login.join({ deadline: this.#deadline, signal, createTimeout: loginTimeout });
+  }
+
+  /** Runs the rest of the call, whose refusal may only show that the first attempt succeeded. */
+  async finish<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      const request = this.#refusal?.request;
+      throw request?.isForgotten && request.mayHaveRun ? doubtRefusal(error) : error;
+    }
   }
 
   #timeLeft(minMs: number): CallOptions {

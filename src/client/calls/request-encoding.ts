@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { KMS_ACTIONS } from '../../protocol/aws/kms.js';
 import type { Fields } from '../../protocol/aws/shapes.js';
 import { encodeMessage, type Subprotocol } from '../../protocol/keyspan/client-frames.js';
-import { warnAboutContexts } from './dropped-context.js';
+import { convertContexts } from './request-fields.js';
 
 interface RequestContent {
   readonly id: number;
@@ -21,6 +21,15 @@ const listTimestamps = (fields: Fields): string[] =>
 const TIMESTAMPS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries(KMS_ACTIONS).map(([action, fields]) => [action, listTimestamps(fields)]),
 );
+/** by action, the fields that are or contain an encryption context */
+const WITH_CONTEXTS: ReadonlyMap<string, Fields> = new Map(
+  Object.entries(KMS_ACTIONS).map(([action, fields]: [string, Fields]) => [
+    action,
+    Object.fromEntries(
+      Object.entries(fields).filter(([, { kind }]) => kind === 'map' || kind === 'structure'),
+    ),
+  ]),
+);
 /** ends the search for a field in a circular structure */
 const PATH_LENGTH_MAX = 4;
 
@@ -31,8 +40,6 @@ export function encodeRequest(
   subprotocol: Subprotocol,
   content: RequestContent,
 ): Uint8Array | string {
-  // first, so that the value that a getter gives last is the one that is sent
-  warnAboutContexts(subprotocol, content.action, content.params);
   const message = encodeFrame(subprotocol, content);
   const limit = LIMITS.request_size_max_bytes;
   if (message.length <= limit) return message;
@@ -41,7 +48,11 @@ export function encodeRequest(
 
 function encodeFrame(subprotocol: Subprotocol, content: RequestContent): Uint8Array | string {
   const { id, action, token } = content;
-  const params = convertDates(action, content.params);
+  const fields = WITH_CONTEXTS.get(action);
+  const params = convertDates(
+    action,
+    fields ? convertContexts(content.params, fields) : content.params,
+  );
   const frame = token === undefined ? { id, action, params } : { id, action, params, token };
   try {
     return encodeMessage(subprotocol, frame);

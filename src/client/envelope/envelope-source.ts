@@ -1,77 +1,144 @@
-import type { Readable } from 'node:stream';
+// A short plaintext still gives a valid encrypted file, so nothing later can reveal the loss. A
+// call therefore owns its source from the start (src/client/DESIGN.md, "Encrypted files").
+import type { IncomingMessage } from 'node:http';
+import { Readable } from 'node:stream';
+import { isAnyArrayBuffer } from 'node:util/types';
+import { readBytes, usageError } from '../calls/arguments.js';
 
-export type ByteSource = AsyncIterable<Uint8Array>;
+/** Bytes, or a stream or another iterable of them. Every byte of a view counts. */
+export type ByteSource =
+  | AsyncIterable<ArrayBufferView>
+  | Iterable<ArrayBufferView>
+  | ArrayBufferView;
 
-/**
- * Returns a generator that calls `cleanUp` however it ends, even if it is closed before its first
- * read. Nothing is read from `output` until then.
- */
-export function withCleanUp(
-  output: ByteSource,
-  cleanUp: () => Promise<void> | void,
-): AsyncGenerator<Uint8Array> {
-  async function* run(): AsyncGenerator<Uint8Array> {
-    try {
-      // a placeholder, which is discarded below
-      yield new Uint8Array();
-      yield* output;
-    } finally {
-      await cleanUp();
-    }
-  }
-  const generator = run();
-  // a generator that is closed before it has started would skip its `finally`
-  void generator.next();
-  return generator;
+/** One way to read each kind of source. */
+interface Reader {
+  next(): Promise<{ readonly done?: boolean; readonly value?: unknown }>;
+  /** Must not wait for a pending read, which may never end. */
+  close(): unknown;
+  /** @throws KeyspanError KeyspanUsage if the source shows that data is missing */
+  requireComplete?(bytes: number): void;
 }
 
-/**
- * Looks after a source until its first read. Only from then on does the iterator of a Node.js
- * stream handle errors and destroy the stream.
- */
-export class OwnedSource implements ByteSource {
-  readonly #source: ByteSource;
-  #error: Error | undefined;
-  #hasStarted = false;
+const ignore = (): void => undefined;
 
-  constructor(source: ByteSource) {
-    this.#source = source;
-    // the listener stays, because a file can still fail to open after it was released
-    if (isNodeStream(source)) source.on('error', (error) => (this.#error ??= error));
-  }
+const alreadyUsed = (): Error =>
+  usageError(
+    'The source was used or has ended before this call, so data may be missing. Open the data ' +
+      'again, and pass the stream on before you await anything.',
+  );
 
-  get hasStarted(): boolean {
-    return this.#hasStarted;
+const secondReader = (): Error =>
+  usageError(
+    'Other code reads the source too, so one of the two would miss data. To hash or count it, ' +
+      'use one pipeline with a Transform: ' +
+      'pipeline(source, transform, (data) => encryptStream(kms, data, options), output)',
+  );
+
+/** Iterators, and the iterables that may wrap them, do not show that they were read. */
+const taken = new WeakSet<object>();
+
+function take(source: object): void {
+  if (taken.has(source)) throw alreadyUsed();
+  taken.add(source);
+}
+
+export class OwnedSource implements AsyncIterable<Uint8Array> {
+  readonly #reader: Reader;
+  readonly #first: ReturnType<Reader['next']>;
+  #hasEnded = false;
+
+  /**
+   * Begins to read at once, because Node.js discards a child's output or a request's body that
+   * nobody has begun to read.
+   * @throws KeyspanError KeyspanUsage
+   */
+  constructor(source: unknown) {
+    this.#reader = openReader(source);
+    this.#first = this.#reader.next();
+    this.#first.catch(ignore);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    if (this.#error) throw this.#error;
-    this.#hasStarted = true;
-    yield* this.#source;
-  }
-
-  /** Closes the source, unless reading has started: its reader closes it then. Never fails. */
-  async release(): Promise<void> {
-    if (this.#hasStarted) return;
-    const source = this.#source;
-    try {
-      if (!isNodeStream(source)) await source[Symbol.asyncIterator]().return?.();
-      else if (!isServerRequest(source)) source.destroy();
-    } catch {
-      // a failure to release must not hide why the output has ended
+    let bytes = 0;
+    for (let read = await this.#first; !read.done; read = await this.#reader.next()) {
+      const chunk = readBytes('Each chunk of the source', read.value);
+      bytes += chunk.length;
+      yield chunk;
     }
+    this.#hasEnded = true;
+    this.#reader.requireComplete?.(bytes);
+  }
+
+  /** Destroys the source, unless it has ended. A failure must not hide why the call has ended. */
+  release(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    new Promise((resolve) => resolve(this.#reader.close())).catch(ignore);
   }
 }
 
-/** `instanceof` would miss the streams of packages such as readable-stream. */
-export function isNodeStream(source: ByteSource): source is Readable {
-  const stream = source as Partial<Readable> | undefined;
-  return typeof stream?.on === 'function' && typeof stream.destroy === 'function';
+function openReader(source: unknown): Reader {
+  const isBytes = ArrayBuffer.isView(source) || isAnyArrayBuffer(source);
+  if (isBytes || typeof source === 'string') return readIterable([readBytes('The source', source)]);
+  if (Array.isArray(source)) return readIterable(source);
+  const object = Object(source) as object;
+  if (!(Symbol.asyncIterator in object || Symbol.iterator in object))
+    throw usageError('The source must be bytes, a stream, or an iterable of bytes.');
+  take(object);
+  if (source instanceof Readable) return readNodeStream(source);
+  if (Readable.isDisturbed(source as Readable)) throw alreadyUsed();
+  if (source instanceof ReadableStream) return readWebStream(source);
+  return readIterable(source as AsyncIterable<unknown>);
 }
 
-/**
- * Destroying a request would close the connection before its handler can respond. The HTTP server
- * discards an unread body by itself.
- */
-const isServerRequest = (stream: Readable): boolean =>
+function readIterable(source: AsyncIterable<unknown> | Iterable<unknown>): Reader {
+  const iterator =
+    Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]();
+  if ((iterator as object) !== source) take(iterator);
+  return { next: async () => await iterator.next(), close: () => iterator.return?.() };
+}
+
+/** The lock stays, because a cancelled stream would look empty to a later reader. */
+function readWebStream(stream: ReadableStream): Reader {
+  if (stream.locked) throw secondReader();
+  const reader = stream.getReader();
+  return { next: () => reader.read(), close: () => reader.cancel() };
+}
+
+const READING_EVENTS: readonly (string | symbol)[] = ['data', 'readable'];
+
+function readNodeStream(stream: Readable): Reader {
+  if (stream.errored) throw stream.errored;
+  if (stream.readableDidRead || stream.readableEnded || stream.destroyed) throw alreadyUsed();
+  const hasListener = READING_EVENTS.some((event) => stream.listenerCount(event) > 0);
+  if (hasListener || stream.readableFlowing) throw secondReader();
+
+  // with a listener for `readable`, each read by anyone emits `data`, and nothing else does
+  let emittedBytes = 0;
+  stream.on('readable', ignore).on('error', ignore);
+  stream.on('data', (chunk: Partial<ArrayBufferView>) => (emittedBytes += chunk.byteLength ?? 0));
+  const iterator = stream.iterator();
+  // the iterator's own listener comes with the first read, before any other code runs
+  let first: ReturnType<Reader['next']> | undefined = iterator.next();
+  stream.on('newListener', (event: string | symbol) => {
+    if (READING_EVENTS.includes(event)) stream.destroy(secondReader());
+  });
+  return {
+    next() {
+      const read = first ?? iterator.next();
+      first = undefined;
+      return read;
+    },
+    // a request's iterator leaves the connection open, so that the server can still respond
+    close: () => (isServerRequest(stream) ? iterator.return?.() : stream.destroy()),
+    requireComplete(bytes) {
+      if (emittedBytes > bytes) throw secondReader();
+      if (isServerRequest(stream) && Number(stream.headers['content-length']) > bytes)
+        throw usageError("The request's body is incomplete. Read it before you end the response.");
+    },
+  };
+}
+
+const isServerRequest = (stream: Readable): stream is IncomingMessage =>
   'httpVersion' in stream && 'method' in stream && typeof stream.method === 'string';

@@ -8,7 +8,7 @@ import {
 } from '../../core/streams/chunked-gcm.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { warnIfDropped } from '../calls/dropped-context.js';
+import { readContext, requireKnownOptions, usageError } from '../calls/arguments.js';
 import { joinBytes } from '../calls/own-memory.js';
 import {
   COMMITMENT_BYTES,
@@ -21,55 +21,58 @@ import {
   parseContext,
   type EnvelopeHeader,
 } from './envelope-header.js';
-import { OwnedSource, withCleanUp, type ByteSource } from './envelope-source.js';
-import { PlaintextSource } from './plaintext-source.js';
-import { registerCall } from './retry-hold.js';
+import { OwnedSource, type ByteSource } from './envelope-source.js';
 import type { EncryptionContext, KmsActions } from '../kms-actions.js';
+import { ServiceError } from '../service-error.js';
 
 export type { ByteSource };
 
+/** The key and the encryption context of a new file. */
+export interface EncryptOptions {
+  readonly keyId: string;
+  /** is stored unencrypted in the file */
+  readonly context?: EncryptionContext | ReadonlyMap<string, string> | undefined;
+}
+
+/** What you require of a file. */
+export interface DecryptOptions {
+  /** the file must be encrypted under this key */
+  readonly keyId?: string | undefined;
+  /** the file's encryption context must include each of these pairs */
+  readonly context?: EncryptionContext | ReadonlyMap<string, string> | undefined;
+}
+
+interface Settings {
+  readonly keyId: string | undefined;
+  readonly context: EncryptionContext;
+}
+
 /**
- * Encrypts a stream of any length under a new data key from `keyId`. It holds only a few chunks in
- * memory. If you stop reading the output, it closes `source`. If the request to KMS fails, you have
- * 30 seconds to retry with the same `source`. If you do not retry, close `source` yourself.
- * @throws KeyspanError (KeyspanUsage) if an earlier call has read or closed `source`, or if other
- * code reads from `source` after you call this function. Also throws any error from the source or
- * from GenerateDataKey
+ * Encrypts a stream of any length under a new data key. It holds only a few chunks in memory. As
+ * with `pipeline`, the call owns `source`: it begins to read at once, and destroys the source if it
+ * fails or you stop reading the output. To try again, open the data again.
+ * @throws KeyspanError (KeyspanUsage) if `source` was used before, has another reader or yields
+ * text. Also throws any error from the source or from GenerateDataKey
  */
 export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: ByteSource,
-  options: { readonly keyId: string; readonly context?: EncryptionContext },
+  options: EncryptOptions,
 ): AsyncGenerator<Uint8Array> {
-  const key = { keyId: options.keyId, context: copyContext(options.context, 'encryptStream') };
-  const plaintext = PlaintextSource.take(source);
-  let hasKmsFailed = false;
-  let endCall: (() => void) | undefined;
-  const generateDataKey: GenerateDataKey = async (request) => {
-    endCall = registerCall();
-    try {
-      return await kms.generateDataKey(request);
-    } catch (error) {
-      hasKmsFailed = true;
-      throw error;
-    }
-  };
-  return withCleanUp(encryptUnderNewKey(generateDataKey, plaintext, key), async () => {
-    endCall?.();
-    if (hasKmsFailed) await plaintext.holdForRetry();
-    else await plaintext.release();
+  return convertStream(source, (plaintext) => {
+    const { keyId, context } = readSettings('Encryption', options);
+    if (keyId === undefined) throw usageError('Encryption needs the option keyId.');
+    return encryptUnderNewKey(kms, plaintext, keyId, context);
   });
 }
 
-type GenerateDataKey = KmsActions['generateDataKey'];
-
 async function* encryptUnderNewKey(
-  generateDataKey: GenerateDataKey,
-  source: PlaintextSource,
-  { keyId, context }: { readonly keyId: string; readonly context: EncryptionContext },
+  kms: Pick<KmsActions, 'generateDataKey'>,
+  source: AsyncIterable<Uint8Array>,
+  keyId: string,
+  context: EncryptionContext,
 ): AsyncGenerator<Uint8Array> {
-  source.requireUnused();
-  const answer = await generateDataKey({
+  const answer = await kms.generateDataKey({
     KeyId: keyId,
     KeySpec: 'AES_256',
     ...contextField(context),
@@ -83,50 +86,90 @@ async function* encryptUnderNewKey(
 }
 
 /**
- * Decrypts the output of `encryptStream`. Do not use the plaintext until the stream has ended
- * without an error, because truncation is detected only at the end. The file's encryption context
- * must include every name-value pair that you pass in `options.context`. If you pass
- * `options.keyId`, the file must be encrypted under that key. The function closes `source`, even if
- * KMS fails or you stop reading.
+ * Decrypts the output of `encryptStream`, and owns `source` in the same way. Do not use the
+ * plaintext until the stream has ended without an error, because truncation is detected only at the
+ * end.
  * @throws KeyspanError (KeyspanFileFormat) if the file has the wrong format or was modified. Also
  * throws any error from the source or from Decrypt
  */
 export function decryptStream(
   kms: Pick<KmsActions, 'decrypt'>,
   source: ByteSource,
-  options: { readonly keyId?: string; readonly context?: EncryptionContext } = {},
+  options: DecryptOptions = {},
 ): AsyncGenerator<Uint8Array> {
-  const { keyId } = options;
-  const context = copyContext(options.context, 'decryptStream');
-  const decryptDataKey = async (header: EnvelopeHeader): Promise<Uint8Array> => {
+  return convertStream(source, (file) => {
+    const settings = readSettings('Decryption', options);
+    return openEnvelope(file, (header) => decryptDataKey(kms, header, settings));
+  });
+}
+
+const NO_CONTEXT =
+  'The file has no encryption context, but one is required. If you trust the file, decrypt it ' +
+  'without a context, and encrypt it again with one.';
+
+async function decryptDataKey(
+  kms: Pick<KmsActions, 'decrypt'>,
+  header: EnvelopeHeader,
+  { keyId, context }: Settings,
+): Promise<Uint8Array> {
+  try {
     const answer = await kms.decrypt({
       CiphertextBlob: header.encryptedDataKey,
       ...contextField({ ...header.context, ...context }),
       ...(keyId === undefined ? {} : { KeyId: keyId }),
     });
     return answer.Plaintext;
-  };
-  const owned = new OwnedSource(source);
-  return withCleanUp(openEnvelope(owned, decryptDataKey), () => owned.release());
+  } catch (error) {
+    const isInvalid = error instanceof ServiceError && error.code === 'InvalidCiphertextException';
+    if (!isInvalid || !isEmpty(header.context) || isEmpty(context)) throw error;
+    throw new ServiceError(error.code, NO_CONTEXT, error.requestId);
+  }
 }
 
-/** A stream starts later, and the caller may have changed its object by then. */
-function copyContext(context: EncryptionContext | undefined, where: string): EncryptionContext {
-  warnIfDropped(context, where);
-  // a copy would turn these mistakes into contexts that KMS accepts
-  if (typeof context === 'string') return context;
-  return Array.isArray(context) ? (context.slice() as never) : { ...context };
+/** Copies the options, because a stream uses them later. */
+function readSettings(where: string, options: DecryptOptions): Settings {
+  requireKnownOptions(where, options, ['keyId', 'context']);
+  const { keyId, context = {} } = options;
+  return { keyId, context: readContext('context', context) };
 }
+
+/** Takes a source, and releases it however the output ends, even before its first read. */
+function convertStream(
+  source: ByteSource,
+  convert: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  const owned = new OwnedSource(source);
+  async function* run(output: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    try {
+      // a placeholder, which is discarded below
+      yield new Uint8Array();
+      yield* output;
+    } finally {
+      owned.release();
+    }
+  }
+  try {
+    const generator = run(convert(owned));
+    // a generator that is closed before it has started would skip its `finally`
+    void generator.next();
+    return generator;
+  } catch (error) {
+    owned.release();
+    throw error;
+  }
+}
+
+const isEmpty = (context: EncryptionContext): boolean => Object.keys(context).length === 0;
 
 const contextField = (context: EncryptionContext): { EncryptionContext?: EncryptionContext } =>
-  Object.keys(context).length === 0 ? {} : { EncryptionContext: context };
+  isEmpty(context) ? {} : { EncryptionContext: context };
 
 /**
  * Encodes one file: header, commitment, chunks. `dataKey` has 32 bytes and is used only for this
  * file, so nonces can start at zero.
  */
 export async function* sealEnvelope(
-  source: ByteSource,
+  source: AsyncIterable<Uint8Array>,
   header: EnvelopeHeader,
   dataKey: Uint8Array,
 ): AsyncGenerator<Uint8Array> {
@@ -152,7 +195,7 @@ export async function* sealEnvelope(
  * @throws KeyspanError (KeyspanFileFormat), or any error from `unseal`
  */
 export async function* openEnvelope(
-  source: ByteSource,
+  source: AsyncIterable<Uint8Array>,
   unseal: (header: EnvelopeHeader) => Promise<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   const reader = new ByteReader(source);

@@ -33,10 +33,6 @@ export const CLIENT_LIMITS = {
   /** addresses of deleted HSMs that clients are still told not to dial */
   client_retired_addresses_max: 1_000,
   client_answer_max_bytes: 4 << 20,
-  /** how long `encryptStream` keeps an unread source open for a retry after KMS has failed */
-  client_source_hold_ms: 30_000,
-  /** with fewer free descriptors, `encryptStream` closes the oldest files that it holds */
-  client_free_descriptors_min: 48,
   /** this many of the newest files stay open even then, so that an immediate retry works */
   client_held_files_min: 8,
   /** how long it waits for such a file to open or close; a named pipe may never open */

@@ -8,11 +8,11 @@ import { printable } from '../../core/text/printable-text.js';
 import { validate, type Schema } from '../../protocol/schema.js';
 import {
   findOutput,
-  findTarget,
   requireWritableOutput,
   writeOutputFile,
   requireDistinct,
 } from '../../terminal/file-target.js';
+import { findTarget } from '../../core/files/path-target.js';
 import { printError } from '../../terminal/output.js';
 
 type Path = string | undefined;

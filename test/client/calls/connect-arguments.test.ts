@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { FoundCluster } from '../../../src/client/address-lookup.js';
-import { listUnknownOptions } from '../../../src/client/calls/connect-arguments.js';
+import { readConnectArguments } from '../../../src/client/calls/connect-arguments.js';
 
 const FOUND: Required<FoundCluster> = {
   id: 'cluster-abcdefghijk',
@@ -9,11 +9,15 @@ const FOUND: Required<FoundCluster> = {
   addresses: ['10.42.0.10'],
 };
 
+test('connect accepts the result of findCluster', () => {
+  const options = { ...FOUND, ca: '' };
+  expect(readConnectArguments(options, undefined)).toEqual({ options });
+});
+
 test.each([
-  ['a found cluster', FOUND, []],
-  ['a found cluster with a misspelled option', { ...FOUND, timeout: 1 }, ['timeout']],
-  ['a found cluster with another region', { ...FOUND, region: 'eu-west-1' }, ['region']],
-  ['options with an id of their own', { endpoints: FOUND.endpoints, id: FOUND.id }, ['id']],
-])('connect warns only about what is mistaken in %s', (_, options, unknown) => {
-  expect(listUnknownOptions({ ...options, ca: '' })).toEqual(unknown);
+  [{ ...FOUND, timeout: 1 }, 'timeout'],
+  [{ ...FOUND, region: 'eu-west-1' }, 'region'],
+  [{ endpoints: FOUND.endpoints, id: FOUND.id }, 'id'],
+])('connect refuses only what is mistaken in %j', (options, name) => {
+  expect(() => readConnectArguments(options, undefined)).toThrow(`does not take ${name}.`);
 });

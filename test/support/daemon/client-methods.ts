@@ -1,5 +1,7 @@
 // The table of the client library's public methods, and the states in which they can be called.
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { KMS } from '@aws-sdk/client-kms';
@@ -8,6 +10,7 @@ import * as library from '../../../src/client/client.js';
 import { sealEnvelope } from '../../../src/client/envelope/envelope.js';
 import { KMS_SCHEMAS } from '../../../src/protocol/aws/kms.js';
 import type { TlsFiles } from '../cryptography/tls-files.js';
+import { temporaryDirectory } from '../temporary-directory.js';
 import { FakeEni, type Arrival, type Behaviour } from './fake-daemon.js';
 
 export const STATES = ['connected', 'reconnecting', 'logging in again', 'closed'] as const;
@@ -43,6 +46,12 @@ export class Arguments {
     context: this.context,
     approval: { data: Buffer.from('original') },
   };
+  readonly kmsRequest = { KeyId: 'original', Plaintext: this.request.data };
+  readonly login = { username: 'alice', password: 'original' };
+  readonly settings = { keyId: 'original', context: this.context };
+  readonly subscription = {};
+  /** those of the methods that do not accept `options` */
+  readonly otherOptions = [this.login, this.settings, this.subscription];
   readonly options: { timeoutMs?: number; token?: string };
 
   constructor(options: { timeoutMs?: number }) {
@@ -52,6 +61,7 @@ export class Arguments {
   tamper(): void {
     this.context.tenant = this.events[0] = this.options.token = 'tampered';
     Object.assign(this.request, { password: 'tampered', keyId: 'tampered', cluster: 'tampered' });
+    this.kmsRequest.KeyId = this.login.password = this.settings.keyId = 'tampered';
     this.request.data.write('tampered');
     this.request.approval.data.write('tampered');
   }
@@ -87,7 +97,7 @@ const KMS_METHODS = Object.keys(KMS_SCHEMAS)
 export const WITH_OPTIONS: Record<string, Method> = {
   ...group('client', 'call', (_, args) => ['Encrypt', args.request]),
   ...group('client', 'users hsmInfo', () => [undefined]),
-  ...group('kms', KMS_METHODS, request),
+  ...group('kms', KMS_METHODS, (_, args) => [args.kmsRequest]),
   ...group('session', 'find generateKey generateKeyPair importKey wrapKey unwrapKey', request),
   ...group('session', 'sign verify setAttribute share unshare', request),
   ...group('session', 'createUser deleteUser changePassword changeMfa changeQuorum', request),
@@ -106,16 +116,25 @@ export const WITH_OPTIONS: Record<string, Method> = {
     ),
 };
 
+function prepareFiles(): [input: string, output: string] {
+  const input = join(temporaryDirectory(), 'input');
+  writeFileSync(input, ENVELOPE);
+  return [input, `${input}.out`];
+}
+
 export const METHODS: Record<string, Method> = {
   ...WITH_OPTIONS,
-  'client.session': ({ client }, args) => client.session(args.request),
-  'client.subscribe': ({ client }, { events }) => client.subscribe(events, () => undefined),
+  'client.session': ({ client }, args) => client.session(args.login),
+  'client.subscribe': ({ client }, { events, subscription }) =>
+    client.subscribe(events, () => undefined, subscription),
   encryptStream: ({ kms }, args) =>
-    buffer(library.encryptStream(kms, Readable.from([Buffer.from('text')]), args.request)).then(
+    buffer(library.encryptStream(kms, Readable.from([Buffer.from('text')]), args.settings)).then(
       String,
     ),
   decryptStream: ({ kms }, args) =>
-    buffer(library.decryptStream(kms, Readable.from([ENVELOPE]), args.request)).then(String),
+    buffer(library.decryptStream(kms, Readable.from([ENVELOPE]), args.settings)).then(String),
+  encryptFile: ({ kms }, args) => library.encryptFile(kms, ...prepareFiles(), args.settings),
+  decryptFile: ({ kms }, args) => library.decryptFile(kms, ...prepareFiles(), args.settings),
 };
 
 /** The other public names, and why the table has no row for them. */

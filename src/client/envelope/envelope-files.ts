@@ -1,0 +1,65 @@
+import { createReadStream } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { findTarget } from '../../core/files/path-target.js';
+import { replaceWithStream } from '../../core/files/stream-to-file.js';
+import { withFile } from '../../core/text/input-file.js';
+import { usageError } from '../calls/arguments.js';
+import type { KmsActions } from '../kms-actions.js';
+import {
+  decryptStream,
+  encryptStream,
+  type DecryptOptions,
+  type EncryptOptions,
+} from './envelope.js';
+
+/**
+ * Encrypts the file `input`, as `encryptStream` does. It writes beside `output` and renames the
+ * result at the end, so a failure leaves an existing `output` as it was.
+ * @throws KeyspanError (KeyspanUsage) for an invalid argument. Also throws any error from the files
+ * or from GenerateDataKey
+ */
+export function encryptFile(
+  kms: Pick<KmsActions, 'generateDataKey'>,
+  input: string | URL,
+  output: string | URL,
+  options: EncryptOptions,
+): Promise<void> {
+  return convertFile(input, output, (source) => encryptStream(kms, source, options));
+}
+
+/**
+ * Decrypts the file `input`, as `decryptStream` does. `output` appears or changes only if the whole
+ * input is authentic.
+ * @throws KeyspanError (KeyspanFileFormat) if the file has the wrong format or was modified. Also
+ * throws any error from the files or from Decrypt
+ */
+export function decryptFile(
+  kms: Pick<KmsActions, 'decrypt'>,
+  input: string | URL,
+  output: string | URL,
+  options: DecryptOptions = {},
+): Promise<void> {
+  return convertFile(input, output, (source) => decryptStream(kms, source, options));
+}
+
+function readPath(name: string, path: unknown): string {
+  if (path instanceof URL) return fileURLToPath(path);
+  if (typeof path === 'string' && path !== '') return path;
+  throw usageError(`${name} must be the path of a file.`);
+}
+
+async function convertFile(
+  input: unknown,
+  output: unknown,
+  convert: (source: AsyncIterable<Uint8Array>) => AsyncGenerator<Uint8Array>,
+): Promise<void> {
+  const [from, name] = [readPath('input', input), readPath('output', output)];
+  const target = withFile(name, 'written', () => findTarget(name));
+  if (target.kind !== 'file') throw usageError('output must be a regular file, or a new one.');
+  const chunks = convert(createReadStream(from));
+  try {
+    await replaceWithStream(chunks, { ...target, name });
+  } finally {
+    await chunks.return(undefined);
+  }
+}
