@@ -232,7 +232,9 @@ export class Connection {
     };
     this.#options.events.arrivalEvent(call.requestId, this.#options.socket);
     try {
-      const result = await this.#perform(request, call);
+      const performed = this.#perform(request, call);
+      // no event may come between a subscription's state and its answer
+      const result = performed instanceof Promise ? await performed : performed;
       const { servedBy } = call;
       const { id } = request;
       const response = servedBy === undefined ? { id, result } : { id, result, hsm: servedBy };
@@ -402,7 +404,9 @@ export class Connection {
       );
     }
     for (const topic of wanted.Events) this.#subscribeTo(topic);
-    return { Events: wanted.Events };
+    const present = Object.entries(this.#options.broadcast.describe());
+    const subscribed = present.filter(([topic]) => wanted.Events.includes(topic as Topic));
+    return { Events: wanted.Events, Current: Object.fromEntries(subscribed) };
   }
 
   /**
@@ -457,8 +461,20 @@ export class Connection {
   #send(message: ServerMessage): void {
     const { webSocket, subprotocol } = this.#options;
     if (webSocket.readyState !== webSocket.OPEN) return;
-    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) return webSocket.terminate();
     this.#write(encodeMessage(subprotocol, message));
+    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) this.#waitForClient();
+  }
+
+  /** Reads no requests until the answers are sent. A client that never reads misses a ping. */
+  #waitForClient(): void {
+    const { webSocket, socket } = this.#options;
+    if (webSocket.isPaused || !socket.writableNeedDrain) return;
+    webSocket.pause();
+    socket.once('drain', () => {
+      // its pongs were not read meanwhile
+      this.#alive = true;
+      webSocket.resume();
+    });
   }
 }
 

@@ -106,7 +106,6 @@ export class WebSocketEndpoint {
       return refuse(socket, needsSubprotocol(SUBPROTOCOLS));
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
-      limitPongs(webSocket);
       const connection = new Connection({
         ...this.#options,
         webSocket,
@@ -204,7 +203,6 @@ export class WebSocketEndpoint {
     take: (webSocket: WebSocket) => void,
   ): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket: WebSocket) => {
-      limitPongs(webSocket);
       webSocket.on('pong', () => this.#silent.delete(webSocket));
       this.#applications.add(webSocket);
       webSocket.once('close', () => this.#applications.delete(webSocket));
@@ -264,13 +262,6 @@ export class WebSocketEndpoint {
 
 const readCloudHsmSettings = (header: string): CloudHsmSettings | undefined =>
   tryOr(() => cloudHsmSettings(JSON.parse(header)), undefined);
-
-/** ws answers each ping, even if the client reads none of the answers. */
-function limitPongs(webSocket: WebSocket): void {
-  webSocket.on('ping', () => {
-    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) webSocket.terminate();
-  });
-}
 
 /** Returns the host name or address that the client used to reach this machine. */
 function readHost({ headers }: IncomingMessage): string | undefined {

@@ -114,10 +114,9 @@ describe.each([
   });
 
   test('if the answers to its pings pile up', async () => {
-    Object.assign(LIMITS, { send_buffer_max_bytes: 100 });
     const client = await eni.open({ ...certify(), ...upgrade });
     eni.sockets[0].cork();
-    client.ping(Buffer.alloc(125));
+    for (let sent = 0; sent < 100; sent += 1) client.ping(Buffer.alloc(125));
     await expect.poll(isCutOff).toBe(true);
   });
 
@@ -147,12 +146,34 @@ test('a revoked subscriber is cut off instead of getting the next event', async 
   expect(received).not.toHaveBeenCalled();
 });
 
-test('a connection is cut off if its responses pile up', async () => {
-  Object.assign(LIMITS, { send_buffer_max_bytes: 100 });
-  const client = await eni.open();
-  eni.sockets[0].cork();
-  for (let sent = 0; sent < 20; sent += 1) client.send(LIST_KEYS);
-  await expect.poll(isCutOff).toBe(true);
+describe('a client whose answers pile up', () => {
+  /** Sends one request more after the limit is reached. */
+  async function fallBehind(): Promise<WebSocket> {
+    Object.assign(LIMITS, { send_buffer_max_bytes: 100 });
+    perform.mockResolvedValue({ Policy: 'x'.repeat(100_000) });
+    const client = await eni.open();
+    eni.sockets[0].cork();
+    client.send(LIST_KEYS);
+    await expect.poll(() => eni.sockets[0].isPaused()).toBe(true);
+    client.send(LIST_KEYS);
+    return client;
+  }
+
+  test('has its next request read once it has caught up', async () => {
+    await fallBehind();
+    expect(perform).toHaveBeenCalledTimes(1);
+    eni.sockets[0].uncork();
+    await expect.poll(() => perform.mock.calls.length).toBe(2);
+    expect(isCutOff()).toBe(false);
+  });
+
+  test('is cut off by the pings if it never does', async () => {
+    await fallBehind();
+    pingAll();
+    pingAll();
+    await expect.poll(isCutOff).toBe(true);
+    expect(perform).toHaveBeenCalledTimes(1);
+  });
 });
 
 test('a fault that drops a response cuts the connection off', async () => {

@@ -13,6 +13,7 @@ export const ENDPOINT_LIMITS = {
   handshake_timeout_ms: 10_000,
   ping_interval_ms: 15_000,
   eni_retry_ms: 2_000,
+  /** with more unsent answers, a connection's requests are not read */
   send_buffer_max_bytes: 16 << 20,
   close_grace_ms: 2_000,
   /** each new connection causes a check as well */

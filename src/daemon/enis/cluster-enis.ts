@@ -41,7 +41,10 @@ export interface ClusterEnisOptions {
  */
 export class ClusterEnis implements AsyncDisposable {
   readonly #options: ClusterEnisOptions;
-  readonly #broadcast = new Broadcast();
+  readonly #broadcast = new Broadcast(() => ({
+    hsm: this.cluster.members.map(({ id, supervisor }) => ({ id, state: supervisor.state })),
+    cluster: [describeHealth(this.cluster)],
+  }));
   readonly #endpoint: WebSocketEndpoint;
   readonly #listeners = new Map<HsmId, EniListener>();
   readonly #connections = { count: 0 };
