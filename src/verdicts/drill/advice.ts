@@ -34,11 +34,11 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
   'second grant': 'Give the grant a Name. KMS then returns the same grant for a repeated request.',
   'deleted key': 'Delete a key only after every request that needs it has succeeded.',
   'changed state':
-    'Do not take an unexpected error for an answer, such as "not found". Stop before the next ' +
-    'change, or undo the changes that depend on the failed request.',
+    'Stop before the next change, or undo the changes that depend on the failed request. Do not ' +
+    'take an unexpected error for an answer, such as "not found".',
   'hidden error':
     'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
-    "program cannot go on, print the error's code or message, or the state that it has found.",
+    "program cannot go on, print the error's code or message, or AWS's name for the state.",
 };
 
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
@@ -87,6 +87,10 @@ const SECOND_EFFECTS: Readonly<Record<AddingChange, string>> = {
 const describeRepetition = (call: string, effect: string): string =>
   `The command repeated ${call}, which may have ${effect}.`;
 
+const describeAddition = (call: string): string =>
+  `After the failure, the command called ${call}, which its normal run does not. ` +
+  'It may have taken the error for "not found".';
+
 /** Names each change that took effect more often than in the normal run. */
 export function warnOfRepeatedChanges(name: FailureName, runs: Runs): string[] {
   const hit = name === 'response-lost' ? (runs.run.hitSites ?? []) : [];
@@ -115,8 +119,8 @@ function warnOfAddedResources(lost: readonly string[], { run, normal }: Runs): s
     // a server gets more probes after a failure, and may rightly add something for each
     if (run.probes && !isLost) return [];
     const usual = normal.added?.[call] ?? 0;
-    const isRepeated = usual > 0 && (run.added?.[call] ?? 0) > usual;
-    return isRepeated ? [describeRepetition(call, SECOND_EFFECTS[call])] : [];
+    if ((run.added?.[call] ?? 0) <= usual) return [];
+    return usual > 0 ? describeRepetition(call, SECOND_EFFECTS[call]) : describeAddition(call);
   });
 }
 

@@ -18,7 +18,7 @@ const PARTIAL = 'The drill has not tried every place, which --strict does not al
 const NO_ROW = 'no row showed how the program handles a failure';
 const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
 
-function formatSummary({ rows }: DrillReport): string {
+function formatSummary({ rows, stopped, interrupted, partial }: DrillReport): string {
   const passed = rows.filter(({ result }) => result === 'passed');
   const failed = rows.filter(({ result }) => result === 'failed' || result === 'hung');
   const counts = {
@@ -31,7 +31,8 @@ function formatSummary({ rows }: DrillReport): string {
   };
   const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
   const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
-  return `Drill: ${parts.join(', ') || 'no rows'}.${hint}`;
+  const gap = stopped !== undefined || interrupted || partial ? ', but runs are missing' : '';
+  return `Drill: ${parts.join(', ') || 'no rows'}${gap}.${hint}`;
 }
 
 /** Says why a drill does not pass, unless its rows do. */

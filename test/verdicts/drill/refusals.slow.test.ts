@@ -8,7 +8,7 @@ import { readReport } from '../../support/faults/drill-command.js';
 import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { writeProgram } from '../../support/verdicts/kms-program.js';
-import { ROTATION_SEED, writeRotationJob } from '../../support/verdicts/rotation-jobs.js';
+import { RETHROW, ROTATION_SEED, writeRotationJob } from '../../support/verdicts/rotation-jobs.js';
 import type { Handling } from '../../support/verdicts/rotation-jobs.js';
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1);
@@ -66,6 +66,12 @@ const RULES: [string, string, Twin, Twin][] = [
     ],
   ],
   [
+    'it leaves an alias deleted',
+    'CreateAlias',
+    [{ replace: RETHROW }, { result: 'failed', violation: 'changed state' }],
+    [{ replace: `await point(old); ${RETHROW}` }, STOPPED],
+  ],
+  [
     'it deletes a key that it still needs',
     'ReEncrypt',
     [{ move: GO_ON }, { result: 'failed', violation: 'deleted key' }],
@@ -117,8 +123,17 @@ test('a plain drill passes a correct job everywhere, and ends with three lines',
 
   const partial = await drill('--max-runs 3', command);
   expect([partial.code, partial.report.partial]).toEqual([0, true]);
+  expect(partial.stdout).toContain('Drill: 3 passed, but runs are missing.');
   expect(partial.stdout).toMatch(/is partial.*\nNot tried: request-refused at Decrypt with alias/);
   expect((await drill('--max-runs 1 --strict', command)).code).toBe(1);
+});
+
+test('a key that only the failure has caused gets a warning', async () => {
+  const command = writeProgram(
+    `await kms.describeKey({ KeyId: 'alias/orders' }).catch(() => kms.createKey({}));`,
+  );
+  const { report } = await drill('--only request-refused', command);
+  expect(report.rows).toMatchObject([{ warning: expect.stringContaining('for "not found"') }]);
 });
 
 test('work whose amount differs between normal runs is not missed', async () => {

@@ -57,6 +57,9 @@ function isUnusual(
   usual: readonly (ResourceHistory | undefined)[],
 ): boolean {
   if (usual.some((history) => history && !history.given)) return false;
+  // replacing an alias deletes it for a moment, which is no state to leave it in
+  const isGone = property === 'key' && left[property] === 'none';
+  if (isGone) return usual.every((history) => history?.left[property] !== 'none');
   const valuesByRun = usual.map((history) => {
     const states = [before, ...(history?.given ?? [])];
     return [...new Set(states.map((state) => state[property] ?? ''))].sort();
@@ -70,6 +73,6 @@ function describeChange({ name, left }: ResourceHistory, property: string): stri
   const never = 'as the normal run never did';
   if (property === 'state') return line`It left ${name} in the state ${value}, ${never}.`;
   if (property !== 'key') return line`It changed the ${property} of ${name}, ${never}.`;
-  if (value === 'none') return line`It deleted ${name}, ${never}.`;
+  if (value === 'none') return line`It left ${name} deleted, ${never}.`;
   return line`It left ${name} pointing to ${value}, ${never}.`;
 }

@@ -11,7 +11,7 @@ const NAMES_SHOWN = 3;
 
 const DEFINITION = 'a failure, a call, its key and its process';
 const PARTIAL = 'The result is partial. To try more, raise --max-runs.';
-const KEY_LIFE = "changes to a key's life, such as a moved alias";
+const KEY_LIFE = "changes that others make to a key's life, such as a moved alias";
 
 const formatCall = ({ call, java }: UntriedPlace): string =>
   printable(nameCall(call, { isJava: java }));
