@@ -359,6 +359,7 @@ describe('a connection', () => {
     await using witness = await daemon.socket({ url: second });
     expect((await witness.call('Subscribe', { Events: ['hsm'] })).result).toEqual({
       Events: ['hsm'],
+      Current: { hsm: expect.arrayContaining([{ id: hsm, state: 'ACTIVE' }]) },
     });
     await callOperator(daemon.home, 'HsmKill', { id: hsm });
     expect(await socket.closed()).toBe(1012);
