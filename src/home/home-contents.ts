@@ -1,5 +1,13 @@
-import { lstatSync, readdirSync, rmdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import {
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  unlinkSync,
+} from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { INTENTS_FOLDER, isIntentFile, TRIAL_FOLDER, type Home } from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
@@ -127,7 +135,7 @@ export function removeState(home: Home): void {
  * @returns the names of the other files
  */
 export function removeHome(home: Home): string[] {
-  if (exists(home.machine)) unlinkShared(home);
+  for (const { path } of listLinkedFolders(home)) unlinkSync(path);
   for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
   for (const name of list(home.root)) {
     const path = join(home.root, name);
@@ -145,12 +153,13 @@ export const SHARED_FOLDERS = ['backups', 'objects'] as const;
 export const isOwnEntry = (folder: string, name: string): boolean =>
   FOLDERS.get(basename(folder))?.(name, folder) ?? false;
 
-/** Their files belong to the other machines too. */
-function unlinkShared(home: Home): void {
-  for (const folder of SHARED_FOLDERS.map((name) => join(home.root, name))) {
-    if (lstatSync(folder, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(folder);
-  }
-}
+/** Their targets may belong to other machines too, or to the home that this one was copied from. */
+export const listLinkedFolders = (home: Home): { path: string; target: string }[] =>
+  [...FOLDERS.keys()].flatMap((name) => {
+    const path = join(home.root, name);
+    const link = tryOr(() => readlinkSync(path), undefined);
+    return link === undefined ? [] : { path, target: resolve(home.root, link) };
+  });
 
 const isOwnFile = (home: Home, name: string): boolean =>
   [OWN_FILES, LAST_START, LOCK_FILES, MACHINE_FILE, COMMAND_FILES].some((names) =>

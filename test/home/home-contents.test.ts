@@ -2,7 +2,12 @@
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { expect, test } from 'vitest';
-import { listUnrelatedEntries, isHome, removeHome } from '../../src/home/home-contents.js';
+import {
+  listLinkedFolders,
+  listUnrelatedEntries,
+  isHome,
+  removeHome,
+} from '../../src/home/home-contents.js';
 import type { Home } from '../../src/core/home-paths.js';
 import { findHome } from '../../src/home/find-home.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -102,12 +107,19 @@ test("keeps the user's files in folders that have the same names as Keyspan's", 
   expect(files(home.root)).toEqual([...USERS].sort());
 });
 
-test("removes Keyspan's files behind a linked folder, and keeps the link", () => {
-  const elsewhere = write(['backup-aaaaaaaaaaa.backup', 'else']).root;
-  const home = write(['secrets/installation.key']);
-  symlinkSync(elsewhere, home.backups);
-  expect(removeHome(home)).toEqual(['backups']);
-  expect(readdirSync(elsewhere)).toEqual(['else']);
+test.each([
+  ['backups', 'backup-aaaaaaaaaaa.backup'],
+  ['hsms', HSM],
+  ['store', 'store.db'],
+  ['secrets', 'installation.key'],
+])('removes only the link if %s is one, because another home may use its files', (folder, name) => {
+  const elsewhere = write([name]).root;
+  const home = write(['daemon.json']);
+  const path = join(home.root, folder);
+  symlinkSync(relative(home.root, elsewhere), path);
+  expect(listLinkedFolders(home)).toEqual([{ path, target: elsewhere }]);
+  expect(removeHome(home)).toEqual([]);
+  expect(readdirSync(elsewhere)).toEqual([name]);
 });
 
 test('a home can be created in an empty folder, or where its creation was interrupted', () => {

@@ -2,7 +2,12 @@ import { existsSync } from 'node:fs';
 import { parse } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
+import {
+  listLinkedFolders,
+  listUnrelatedEntries,
+  isHome,
+  removeHome,
+} from '../../home/home-contents.js';
 import { homeDirectory, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findService } from '../../home/service.js';
@@ -61,11 +66,15 @@ async function down(options: DownOptions): Promise<number> {
     }
   }
   const service = findService(home);
+  const links = options.delete ? listLinkedFolders(home) : [];
   const { stopped, isDeleted, left } = await (options.delete ? stopAndDelete : stopOnly)(options);
   if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
   else if (isDeleted) {
-    print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, with all its keys.`);
+    const extent = links.length > 0 ? 'without its linked folders' : 'with all its keys';
+    print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, ${extent}.`);
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
+  for (const { path, target } of links)
+    note(line`${path} was a link. The files in ${target} were kept, because others may use them.`);
   if (stopped) for (const saved of describeSavedStores(home)) note(saved);
   if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
