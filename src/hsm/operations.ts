@@ -10,7 +10,6 @@ import {
   type HsmOperation,
   type HsmResults,
 } from '../protocol/hsm/frames.js';
-import type { Flusher } from './token/flusher.js';
 import { toError } from './authority/refusal.js';
 import { audited, auditRefusal, type Handler } from './state/command-audit.js';
 import { admit, type Session } from './authority/authority.js';
@@ -250,15 +249,9 @@ export function perform(hsm: Hsm, request: OperationRequest): unknown {
     requireHomeInPlace('HsmDeviceError');
     hsm.raiseEpoch(request.epoch);
   }
-  const result = HANDLERS[operation](hsm, session, fields, timeoutMs);
+  const handle = (): unknown => HANDLERS[operation](hsm, session, fields, timeoutMs);
   const { flusher } = hsm.token;
-  return mutating && flusher ? flushAfter(result, flusher) : result;
-}
-
-async function flushAfter(change: unknown, flusher: Flusher): Promise<unknown> {
-  const result = await change;
-  await flusher.flush();
-  return result;
+  return mutating && flusher ? flusher.store(handle) : handle();
 }
 
 function readFields(operation: HsmOperation, fields: unknown): unknown {

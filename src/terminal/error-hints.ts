@@ -10,7 +10,7 @@ const NAME_REGION = 'For a key in another region, give its ARN or --region.';
 const SEE_MACHINES = '`keyspan status` shows the machines and their leader.';
 
 const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
-  'disk-full': "Free some space on the disk that holds Keyspan's home, and try again.",
+  'disk-full': "Free some space or quota on the disk that holds Keyspan's home, and try again.",
   'home-changed': '`keyspan status` says what to do.',
   'store-failed': SEE_LOGS,
   'store-unreachable': 'Check that the daemon and, if it uses one, its etcd cluster are running.',

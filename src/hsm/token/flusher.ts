@@ -1,10 +1,13 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
+import { toUnavailableDetail } from '../../core/errors/unavailable.js';
+import { tryOr } from '../../core/fallback.js';
 import { flushPath, flushPathSync } from '../../core/files/flush.js';
 import { inBatches } from '../../core/tasks/batch.js';
 import { SharedRead } from '../../core/tasks/shared-read.js';
+import { tornReason } from './keys/object-file.js';
 import { NewFiles } from './new-files.js';
 import { isObjectFile, TOKEN_FILES, tokenFolders } from './softhsm.js';
 
@@ -22,6 +25,7 @@ export class Flusher {
   readonly #writesInThreads = new Set<Promise<unknown>>();
   readonly #deletions: (() => void)[] = [];
   readonly #rounds = new SharedRead<void>();
+  #tornFiles = 0;
 
   constructor(directory: string) {
     const [folder] = tokenFolders(directory);
@@ -61,6 +65,22 @@ export class Flusher {
   }
 
   /**
+   * Runs a change, and resolves when its files are whole and on the disk. SoftHSM does not say
+   * which file it wrote, so a torn one fails every change that is under way.
+   * @throws KeyspanError HsmDeviceError
+   */
+  async store<T>(change: () => T): Promise<Awaited<T>> {
+    const tornBefore = this.#tornFiles;
+    const result = await change();
+    await this.flush();
+    if (this.#tornFiles === tornBefore) return result;
+    const detail = toUnavailableDetail('disk-full');
+    throw new KeyspanError('HsmDeviceError', 'a file of the token was written only in part', {
+      detail,
+    });
+  }
+
+  /**
    * Makes this thread's earlier changes reach the disk before its later ones. It blocks the event
    * loop, so use it only before a rare record which says that the earlier changes are complete.
    */
@@ -86,8 +106,16 @@ export class Flusher {
     const dueDeletions = this.#deletions.length;
     await this.#newFiles.moveTo(this.#unflushed);
     await Promise.allSettled(this.#writesInThreads);
-    await flushAll([...this.#locate([...this.#unflushed]), this.#folder]);
+    const files = this.#locate([...this.#unflushed]);
+    await flushAll([...files, this.#folder]);
     this.#unflushed.clear();
+
+    if (files.some(isTorn)) {
+      this.#tornFiles += 1;
+      // a replaced object may be the only whole one
+      this.#deletions.length = 0;
+      return;
+    }
 
     if (dueDeletions === 0) return;
     for (const deletion of this.#deletions.splice(0, dueDeletions)) deletion();
@@ -104,6 +132,12 @@ export class Flusher {
   #locate(names: readonly string[]): string[] {
     return names.map((name) => join(this.#folder, name));
   }
+}
+
+/** SoftHSM reports success for a file that a quota has cut off. */
+function isTorn(path: string): boolean {
+  const bytes = tryOr(() => readFileSync(path), undefined);
+  return bytes !== undefined && tornReason(bytes) !== undefined;
 }
 
 async function flushAll(paths: readonly string[]): Promise<void> {

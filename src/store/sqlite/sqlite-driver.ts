@@ -32,11 +32,13 @@ const RESULTS: Readonly<Record<number, string>> = {
   11: 'SQLITE_CORRUPT',
   13: 'SQLITE_FULL',
   26: 'SQLITE_NOTADB',
+  778: 'SQLITE_IOERR_WRITE',
 };
 
 /** The name of the result code in a driver's error. */
 export function getResultCode(error: unknown): string | undefined {
   const { errcode, rawCode } = error as { readonly errcode?: number; readonly rawCode?: number };
+  const extended = errcode ?? rawCode ?? 0;
   // the low byte is the primary code
-  return RESULTS[(errcode ?? rawCode ?? 0) & 0xff];
+  return RESULTS[extended] ?? RESULTS[extended & 0xff];
 }

@@ -189,7 +189,7 @@ test('the store can be opened after its owner was killed', async () => {
   expect(await store.get('a')).toBeDefined();
 });
 
-test('a file that cannot grow fails the store with an error code, without loss', async () => {
+test('a file that cannot grow fails the change, but reads go on and nothing is lost', async () => {
   const directory = temporaryDirectory();
   const child = start(
     directory,
@@ -203,13 +203,13 @@ test('a file that cannot grow fails the store with an error code, without loss',
          break;
        }
      }
-     await store.get('k/0').catch((error) => say(error.code));
+     await store.range('k/').then(() => say('read'), (error) => say(error.code));
      await store[Symbol.asyncDispose]();
      await say(String(count));`,
     'trap "" XFSZ; ulimit -f 1500;',
   );
   const [first, second, count] = await readLines(child);
-  expect([first, second]).toEqual(['StoreFailed', 'StoreFailed']);
+  expect([first, second]).toEqual(['StoreFailed', 'read']);
   const store = await open(directory);
   for (let i = 0; i < Number(count); i += 1) expect(await store.get(`k/${i}`)).toBeDefined();
   expect(Number(count)).toBeGreaterThan(0);
