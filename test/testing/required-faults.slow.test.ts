@@ -77,12 +77,12 @@ const own = await (await connectKeyspan()).beginTest('own');
 await own.fault({ action: '${action}', delay: 1 });
 const kms = new KMS(own.aws);
 const { \\$metadata } = await kms.listKeys();
-if (\\$metadata.attempts === 1) await kms.generateRandom({ NumberOfBytes: 1 });
+if (\\$metadata.attempts === 1) await kms.listAliases();
 await own.stop();"`,
   );
 
 test("a drill's normal run requires the fault, but its own failure may prevent it", async () => {
-  const prevented = await drill('kms:GenerateRandom');
+  const prevented = await drill('kms:ListAliases');
   expect(prevented.code, prevented.stdout + prevented.stderr).toBe(0);
   const { code, stdout, stderr } = await drill('kms:Sign');
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('in own never fired')]);

@@ -70,7 +70,7 @@ test("an inner run with other settings leaves the project's port to the outer on
   writeFileSync(join(folder, 'keyspan.config.yaml'), `port: ${port}`);
   const script = `cd ${folder}; ${KEYSPAN} run --hsms 2 -- ${KEYSPAN} call ListKeys {}`;
   const { code, stderr } = await surround('check', script, '--port', String(port));
-  expect([code, stderr]).toEqual([0, expect.stringContaining('so another one is used')]);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('so another is used')]);
 });
 
 test('a script may start and stop the default home', async () => {

@@ -61,14 +61,16 @@ const watch = (library: TestLibrary, script: string, command = 'run --faults') =
 const addFault = (call: string, error: string, times = 1): string =>
   `${KEYSPAN} fault add --call ${call} --error ${error} --times ${times} >&2;`;
 
-/** @returns the names of the rows, by their result */
+/** @returns the names of the failures, by the result of their worst row */
 async function drill(library: TestLibrary, words: string): Promise<Record<string, string[]>> {
   const file = join(temporaryDirectory(), 'report.json');
   const { stdout, stderr } = await run(library, `${KEYSPAN} drill --report ${file} ${words}`);
   expect(stdout + stderr).toContain('Drill: ');
   const results: Record<string, string[]> = {};
-  for (const { failure, result } of (JSON.parse(readFileSync(file, 'utf8')) as DrillReport).rows) {
-    (results[result] ??= []).push(failure);
+  const { rows } = JSON.parse(readFileSync(file, 'utf8')) as DrillReport;
+  for (const name of new Set(rows.map(({ failure }) => failure))) {
+    const worst = rows.find(({ failure, result }) => failure === name && result !== 'passed');
+    (results[worst?.result ?? 'passed'] ??= []).push(name);
   }
   return results;
 }

@@ -26,7 +26,7 @@ async function expectReport(name: string, options: string, body: string): Promis
 
 test('several later calls are a table, and a row without a run says what to do', async () => {
   const body = `for (let i = 0; i < 8; i++) await random().catch(() => {});
-    await kms.listKeys();`;
+    await kms.listKeys().catch(() => {});`;
   await expectReport('unfinished', '--strict --only kms-throttles,session-lost', body);
 });
 
