@@ -95,6 +95,6 @@ test('fault add lets an HSM end as DEGRADED, and refuses a state that cannot occ
   const api = new CloudHSMV2({ endpoint: endpoints.aws, region: 'us-east-1', credentials });
   await api.createHsm({ ClusterId: cluster.id, AvailabilityZone: 'us-east-1a' });
   const listStates = async () =>
-    (await api.describeClusters({})).Clusters[0].Hsms.map(({ State }) => State).sort();
+    (await api.describeClusters({})).Clusters[0].Hsms.map(({ State }) => String(State)).sort();
   await expect.poll(listStates).toEqual(['ACTIVE', 'DEGRADED']);
 });

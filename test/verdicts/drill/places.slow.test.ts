@@ -33,7 +33,7 @@ async function drill(options: string[], command: string[], env?: NodeJS.ProcessE
 const listFailedPlaces = ({ rows }: DrillReport) =>
   rows
     .filter(({ result }) => result !== 'passed')
-    .map(({ place }) => place)
+    .map(({ place }) => String(place))
     .sort();
 
 const RETRY = `const retry = async (request, isHandled = () => true) => {

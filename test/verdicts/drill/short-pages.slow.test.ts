@@ -123,7 +123,7 @@ test('a search that ends early and a request for one item pass, with a warning',
     for await (const page of sdk.paginateListKeys({ client: kms }, {})) if (page.Keys[0]) break;
     await kms.listAliases({ Limit: 1 });`;
   const { code, report } = await drill([...ONLY, '--strict'], body);
-  expect(report.rows.map(({ warning }) => warning).sort()).toEqual([
+  expect(report.rows.map(({ warning }) => String(warning)).sort()).toEqual([
     expect.stringContaining('asked ListAliases for one item'),
     expect.stringContaining('stopped before the last page of ListKeys'),
   ]);
