@@ -40,14 +40,14 @@ result.
 ## What a call promises
 
 - A function refuses what it cannot honour, with \`KeyspanUsage\`: an unknown option, an unknown
-  field of a KMS request, or text for a binary parameter. You may pass a result of KMS on as a
-  request. Only \`client.call\` takes AWS's JSON as it is, with base64.
+  field of a KMS request, or text for a binary parameter. You may pass a key's metadata on as a
+  request, and a data key to \`decrypt\`. Only \`client.call\` takes AWS's JSON, with base64.
 - An encryption context is a plain object or a \`Map\`, and its values are strings.
 - A change takes effect at most once. If its answer was lost, and the first attempt may have caused
   the repetition's refusal, the call fails with \`KeyspanOutcomeUnknown\`. That can happen with
   HSM users, their keys and key stores. The error's \`cause\` is the refusal.
 - A call uses its arguments as they were when you made it, so you can reuse a buffer at once.
-  Credentials, signals and a stream's source stay live. You can transfer a result to a worker.
+  Credentials, signals and streams stay live. You can transfer a result to a worker.
 - \`timeoutMs\` and \`requestTimeoutMs\` include retries, reconnecting and a session's automatic
   login. For a stream, the limit applies to each of its requests.
 - If a call times out during an outage, its \`cause\` is the last error of the ENIs or of your
@@ -83,7 +83,8 @@ only under Node.js.
 ## How a stream can lose data
 
 \`encryptStream\` cannot see behind its source. If other code reads from your generator, or a new
-source wraps a stream or generator that was read before, the file is valid but lacks that data.
+source wraps a stream or generator that was read before, the file is valid but lacks that data. So
+it does if a stream ends early without an error, as an HTTP/2 download can.
 
 <!-- generated from the types and doc comments by scripts/generate-pages -->
 `;

@@ -273,8 +273,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
 
   async #call(invocation: Invocation): Promise<SdkAnswer> {
     if (isInsideArguments()) await Promise.resolve();
-    requireObject('The parameters of a call', invocation.params);
-    requireKnownOptions('A call', invocation.options, CALL_OPTIONS);
+    requireObject('The parameters of this call', invocation.params);
+    requireKnownOptions('this call', invocation.options, CALL_OPTIONS);
     const signal = joinSignals(invocation.options);
     signal?.throwIfAborted();
     let request: Request<Connection> | undefined;

@@ -13,7 +13,12 @@ import {
 } from '../protocol/hsm/session.js';
 import type { ChangedUser } from '../protocol/hsm/session-results.js';
 import { readBytes, requireKnownOptions, usageError } from './calls/arguments.js';
-import { copyCallOptions, RefusedCall, takeRefusal } from './calls/refused-call.js';
+import {
+  copyCallOptions,
+  doubtIfRepeated,
+  RefusedCall,
+  takeRefusal,
+} from './calls/refused-call.js';
 import { readSessionRequest } from './calls/request-fields.js';
 import { SharedWait } from './calls/shared-wait.js';
 import { decodeBlob } from './kms-actions.js';
@@ -199,8 +204,7 @@ export class HsmLogin {
     try {
       return await this.#ask(action, this.#addLogin(request), options);
     } catch (error) {
-      takeRefusal(error);
-      throw error;
+      throw doubtIfRepeated(error, takeRefusal(error));
     }
   }
 

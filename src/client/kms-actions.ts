@@ -99,7 +99,7 @@ interface ShortForm {
 
 const keyId = (KeyId: string): object => ({ KeyId });
 function toAliasParams(alias: AliasTarget): object {
-  requireKnownOptions('An alias', alias, ['name', 'targetKeyId']);
+  requireKnownOptions('this short form', alias, ['name', 'targetKeyId']);
   return { AliasName: alias.name, TargetKeyId: alias.targetKeyId };
 }
 

@@ -1,4 +1,4 @@
-import { constants, createReadStream, rmSync } from 'node:fs';
+import { constants, createReadStream, fstatSync, rmSync } from 'node:fs';
 import { access, open, stat } from 'node:fs/promises';
 import { KeyspanError } from '../core/errors.js';
 import { replaceWithStream, writeAll, type Chunks } from '../core/files/stream-to-file.js';
@@ -19,6 +19,9 @@ export const inputName = (file: string): string => (file === '-' ? 'standard inp
 /** Opens a file, or standard input for `-`. */
 export async function openInput(file: string): Promise<Input> {
   if (file === '-') {
+    // Node.js would make an empty stream of it
+    if (fstatSync(0).isDirectory())
+      throw new KeyspanError('KeyspanUsage', 'standard input is a directory');
     return { stream: process.stdin as AsyncIterable<Uint8Array>, totalBytes: undefined };
   }
   const found = await withFileAsync(file, 'read', () => stat(file));

@@ -1,9 +1,12 @@
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decryptFile, encryptFile } from '../../src/client/client.js';
+import { packageFile } from '../../src/core/package-file.js';
 import { startKeyspan } from '../../src/testing/testing.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -37,10 +40,19 @@ test.each([
   const { plain, sealed, target } = prepare();
   await encryptFile(kms, plain, sealed, { keyId, context: toContext('a') });
   const foreign = decryptFile(kms, sealed, target, { context: toContext('b') });
-  await expect(foreign).rejects.toMatchObject({ code: 'InvalidCiphertextException' });
+  await expect(foreign).rejects.toMatchObject({
+    code: 'InvalidCiphertextException',
+    message: expect.stringContaining('value of tenant'),
+  });
   await decryptFile(kms, sealed, target, { context: { tenant: 'a' } });
   expect(readFileSync(target).equals(CONTENT)).toBe(true);
   expect(statSync(target).mode & 0o777).toBe(0o600);
+});
+
+test('the command ends after a refusal, although its input stays open', async () => {
+  const words = [packageFile('dist/cli/keyspan.cjs'), 'encrypt', '-', '--key', 'none'];
+  const command = spawn(process.execPath, [...words, '--home', keyspan.home]);
+  expect(await once(command, 'exit')).toEqual([254, null]);
 });
 
 test('a file without a context says how to give it one', async () => {

@@ -4,6 +4,7 @@ import { createHash, hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
+import http2 from 'node:http2';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -137,6 +138,28 @@ test.each([
   ['a promise', () => Promise.resolve(FLOAT_BYTES), REFUSED],
 ])('every byte of %s counts, or it is refused', async (_, open, outcome) => {
   expect(await readOutcome(() => encrypt(open()))).toBe(outcome);
+});
+
+test('buffers and their list may be reused as soon as the call has returned', async () => {
+  const [secret, list] = [Buffer.from('secret'), [Buffer.from('sec'), Buffer.from('ret')]];
+  const outputs = [encrypt(secret), encrypt(list)];
+  secret.fill(0);
+  list.length = 0;
+  for (const output of outputs)
+    expect(await readOutcome(() => output)).toBe(digest(Buffer.from('secret')));
+});
+
+test('an HTTP/2 download that is reset is refused', async () => {
+  const server = http2.createServer().on('stream', (stream) => {
+    stream.on('error', () => undefined).respond();
+    stream.write('part', () => setTimeout(() => stream.session.destroy(), 50));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const session = http2.connect(`http://127.0.0.1:${server.address().port}`);
+  onTestFinished(() => void (session.destroy(), server.close()));
+  const download = session.request();
+  const output = encrypt(download);
+  expect(await readOutcome(() => output)).toBe(REFUSED);
 });
 
 test("a child's output is whole if it exits during the call, and refused if before", async () => {

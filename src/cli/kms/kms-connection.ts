@@ -78,5 +78,10 @@ export async function sendFile<T>(
   work: (kms: KmsActions, content: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
   const input = await openInput(options.file);
-  return await withKms(options, (kms) => work(kms, withProgress(input.stream, input.totalBytes)));
+  try {
+    return await withKms(options, (kms) => work(kms, withProgress(input.stream, input.totalBytes)));
+  } finally {
+    // after a failure, a pending read would keep the command from ending
+    if (options.file === '-') process.stdin.destroy();
+  }
 }

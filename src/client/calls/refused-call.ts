@@ -35,10 +35,14 @@ export function takeRefusal(error: unknown): Refusal | undefined {
   return refusal;
 }
 
+/** Returns the error for a call whose refused request may have taken effect before. */
+export const doubtIfRepeated = (error: unknown, refusal: Refusal | undefined): unknown =>
+  refusal?.request.isForgotten && refusal.request.mayHaveRun ? doubtRefusal(error) : error;
+
 /** Copies the options, including those that are getters of a class. Signals stay live. */
 export function copyCallOptions(options: CallOptions | undefined): CallOptions {
   if (options === undefined) return {};
-  requireObject('The options of a call', options);
+  requireObject('The options of this call', options);
   const copy: Record<string, unknown> = { ...options };
   for (const name of CALL_OPTIONS) {
     if (!(name in copy) && options[name] !== undefined) copy[name] = options[name];
@@ -91,8 +95,7 @@ export class RefusedCall {
     try {
       return await work();
     } catch (error) {
-      const request = this.#refusal?.request;
-      throw request?.isForgotten && request.mayHaveRun ? doubtRefusal(error) : error;
+      throw doubtIfRepeated(error, this.#refusal);
     }
   }
 

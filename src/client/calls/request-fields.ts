@@ -5,19 +5,23 @@ import { KEY_METADATA } from '../../protocol/aws/kms-responses.js';
 import type { Fields, Shape } from '../../protocol/aws/shapes.js';
 import { isPlainObject, readBytes, readContext, refuseName, requireObject } from './arguments.js';
 
-/** A program may pass a result on as a request, as in `decrypt(dataKey)`. */
 const RESULT_FIELDS: ReadonlySet<string> = new Set(
   [KEY_METADATA.members, ...Object.values(KMS_SCHEMAS).map(({ response }) => response)].flatMap(
     (fields) => Object.keys(fields),
   ),
 );
 
+/** A program may pass on a key's metadata, a data key or the parameters for an import. */
+const mayBeResult = (action: string, given: object): boolean =>
+  'Arn' in given || action === 'Decrypt' || action === 'ImportKeyMaterial';
+
 /** @throws KeyspanError KeyspanUsage */
 export function readKmsRequest(where: string, given: unknown, fields: Fields): object {
   requireObject(`The argument of ${where}`, given);
   for (const name of Object.keys(given)) {
-    const isKnown = Object.hasOwn(fields, name) || RESULT_FIELDS.has(name);
-    if (!isKnown && given[name] !== undefined) refuseName(where, name, Object.keys(fields));
+    if (Object.hasOwn(fields, name) || given[name] === undefined) continue;
+    if (!RESULT_FIELDS.has(name) || !mayBeResult(where, given))
+      refuseName(where, name, Object.keys(fields));
   }
   const request: Record<string, unknown> = {};
   for (const name in fields) {

@@ -1,4 +1,5 @@
 import { createReadStream } from 'node:fs';
+import { isAbsolute } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findTarget } from '../../core/files/path-target.js';
 import { replaceWithStream } from '../../core/files/stream-to-file.js';
@@ -14,9 +15,10 @@ import {
 
 /**
  * Encrypts the file `input`, as `encryptStream` does. It writes beside `output` and renames the
- * result at the end, so a failure leaves an existing `output` as it was.
- * @throws KeyspanError (KeyspanUsage) for an invalid argument. Also throws any error from the files
- * or from GenerateDataKey
+ * result at the end, so a failure leaves an existing `output` as it was. It follows symbolic links,
+ * and keeps the mode of a file that it replaces.
+ * @throws KeyspanError (KeyspanUsage) for an invalid argument. Also throws any error from
+ * GenerateDataKey, and a file's error with the system's `code`
  */
 export function encryptFile(
   kms: Pick<KmsActions, 'generateDataKey'>,
@@ -42,9 +44,11 @@ export function decryptFile(
   return convertFile(input, output, (source) => decryptStream(kms, source, options));
 }
 
+/** The files are opened later, when the working directory may have changed. */
 function readPath(name: string, path: unknown): string {
   if (path instanceof URL) return fileURLToPath(path);
-  if (typeof path === 'string' && path !== '') return path;
+  if (typeof path === 'string' && path !== '')
+    return isAbsolute(path) ? path : `${process.cwd()}/${path}`;
   throw usageError(`${name} must be the path of a file.`);
 }
 

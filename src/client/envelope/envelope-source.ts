@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { isAnyArrayBuffer } from 'node:util/types';
 import { readBytes, usageError } from '../calls/arguments.js';
+import { copyBytes } from '../calls/own-memory.js';
 
 /** Bytes, or a stream or another iterable of them. Every byte of a view counts. */
 export type ByteSource =
@@ -80,17 +81,23 @@ export class OwnedSource implements AsyncIterable<Uint8Array> {
 
 function openReader(source: unknown): Reader {
   const isBytes = ArrayBuffer.isView(source) || isAnyArrayBuffer(source);
-  if (isBytes || typeof source === 'string') return readIterable([readBytes('The source', source)]);
-  if (Array.isArray(source)) return readIterable(source);
+  if (isBytes || typeof source === 'string') return readCopies([source]);
+  if (Array.isArray(source)) return readCopies(source);
   const object = Object(source) as object;
   if (!(Symbol.asyncIterator in object || Symbol.iterator in object))
-    throw usageError('The source must be bytes, a stream, or an iterable of bytes.');
+    throw usageError(
+      'The source must be bytes, or a stream or iterable of them, as blob.stream() is.',
+    );
   take(object);
   if (source instanceof Readable) return readNodeStream(source);
   if (Readable.isDisturbed(source as Readable)) throw alreadyUsed();
   if (source instanceof ReadableStream) return readWebStream(source);
   return readIterable(source as AsyncIterable<unknown>);
 }
+
+/** The caller may reuse or wipe its buffers as soon as the call has returned. */
+const readCopies = (chunks: readonly unknown[]): Reader =>
+  readIterable(chunks.map((chunk) => copyBytes(readBytes('The source', chunk))));
 
 function readIterable(source: AsyncIterable<unknown> | Iterable<unknown>): Reader {
   const iterator =
@@ -134,6 +141,8 @@ function readNodeStream(stream: Readable): Reader {
     close: () => (isServerRequest(stream) ? iterator.return?.() : stream.destroy()),
     requireComplete(bytes) {
       if (emittedBytes > bytes) throw secondReader();
+      if ('rstCode' in stream && stream.rstCode)
+        throw usageError('The source is an HTTP/2 stream that was reset, so data may be missing.');
       if (isServerRequest(stream) && Number(stream.headers['content-length']) > bytes)
         throw usageError("The request's body is incomplete. Read it before you end the response.");
     },

@@ -60,7 +60,8 @@ export function encryptStream(
   options: EncryptOptions,
 ): AsyncGenerator<Uint8Array> {
   return convertStream(source, (plaintext) => {
-    const { keyId, context } = readSettings('Encryption', options);
+    const { keyId, context } = readSettings('encryption', options);
+    requireKms(kms.generateDataKey);
     if (keyId === undefined) throw usageError('Encryption needs the option keyId.');
     return encryptUnderNewKey(kms, plaintext, keyId, context);
   });
@@ -98,7 +99,8 @@ export function decryptStream(
   options: DecryptOptions = {},
 ): AsyncGenerator<Uint8Array> {
   return convertStream(source, (file) => {
-    const settings = readSettings('Decryption', options);
+    const settings = readSettings('decryption', options);
+    requireKms(kms.decrypt);
     return openEnvelope(file, (header) => decryptDataKey(kms, header, settings));
   });
 }
@@ -121,9 +123,16 @@ async function decryptDataKey(
     return answer.Plaintext;
   } catch (error) {
     const isInvalid = error instanceof ServiceError && error.code === 'InvalidCiphertextException';
-    if (!isInvalid || !isEmpty(header.context) || isEmpty(context)) throw error;
-    throw new ServiceError(error.code, NO_CONTEXT, error.requestId);
+    const differing = Object.keys(context).find((name) => header.context[name] !== context[name]);
+    if (!isInvalid || differing === undefined) throw error;
+    const other = `The file's encryption context does not have the required value of ${differing}.`;
+    const message = isEmpty(header.context) ? NO_CONTEXT : other;
+    throw new ServiceError(error.code, message, error.requestId);
   }
+}
+
+function requireKms(method: unknown): void {
+  if (typeof method !== 'function') throw usageError('The first argument must be client.kms.');
 }
 
 /** Copies the options, because a stream uses them later. */

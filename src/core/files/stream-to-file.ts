@@ -5,6 +5,9 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { withFileAsync } from '../text/input-file.js';
 
+/** leaves room for the suffix in a name of 255 bytes */
+const NAME_CHARS_MAX = 64;
+
 const writeTo = promisify(write);
 
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -31,7 +34,7 @@ export async function replaceWithStream(
   guard?: (partial: string) => Disposable,
 ): Promise<number> {
   const suffix = `${randomBytes(6).toString('hex')}.partial`;
-  const partial = join(dirname(path), `.${basename(path)}.${suffix}`);
+  const partial = join(dirname(path), `.${basename(path).slice(0, NAME_CHARS_MAX)}.${suffix}`);
   const file = await withFileAsync(name, 'written', () => open(partial, 'wx', mode));
   using _guarded = guard?.(partial);
   try {

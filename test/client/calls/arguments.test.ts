@@ -48,6 +48,9 @@ test.each([
     'AttestationDocument must',
     ({ kms }) => kms.decrypt({ Recipient: { AttestationDocument: '' } }),
   ],
+  ['does not take NextMarker', ({ kms }) => kms.listKeys({ NextMarker: 'a' })],
+  ['does not take KeyId', ({ kms }) => kms.reEncrypt({ KeyId: 'a' })],
+  ['must be client.kms', ({ client }) => encryptStream(client, Plaintext, { keyId: 'k' })],
   ['data must be bytes', ({ session }) => session.sign({ data: 'order123' })],
   ['iv must be bytes', ({ session }) => session.wrapKey({ mechanism: { iv: 'abcd' } })],
   [

@@ -24,6 +24,16 @@ const CALLS = {
   find: ({ session }) => session.find(),
 };
 
+test('a change is in doubt if the daemon ends after the session has logged in again', async () => {
+  const world = await World.start(files);
+  await world.enter('logging in again');
+  world.respond = (arrival) => {
+    if (arrival.request.action === 'UserLogin') world.answer(arrival);
+    else FATES['ends with the daemon'](world, arrival);
+  };
+  await expect(CALLS.deleteUser(world)).rejects.toMatchObject({ code: UNKNOWN.code });
+});
+
 test.each([
   ['deleteUser', 'is refused', REFUSED],
   ['deleteUser', 'is throttled', REFUSED],

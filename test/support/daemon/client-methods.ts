@@ -46,7 +46,7 @@ export class Arguments {
     context: this.context,
     approval: { data: Buffer.from('original') },
   };
-  readonly kmsRequest = { KeyId: 'original', Plaintext: this.request.data };
+  readonly kmsRequest = { Arn: 'arn', KeyId: 'original', Plaintext: this.request.data };
   readonly login = { username: 'alice', password: 'original' };
   readonly settings = { keyId: 'original', context: this.context };
   readonly subscription = {};
