@@ -94,7 +94,7 @@ test.each([
     return subjectAltName?.includes('kms-only');
   };
   expect(await isLimited('--kms-only')).toBe(true);
-  change(folder);
+  await Promise.resolve(change(folder));
   expect(await isLimited()).toBe(true);
   expect(await isLimited('--no-kms-only')).toBe(false);
   expect(await isLimited()).toBe(false);
