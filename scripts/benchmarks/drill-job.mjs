@@ -1,3 +1,4 @@
+// @ts-check
 // A KMS job that passes every drill. It makes three calls with each of four seeded keys.
 import { KMS } from '@aws-sdk/client-kms';
 
