@@ -199,10 +199,11 @@ export const isIntentFile = (name: string): boolean => /^[0-9a-f]{16}-\d+\.json$
 
 /** The files in a home's folder `store`. */
 export const DATABASE_FILE = 'store.db';
-export const WAL_FILE = `${DATABASE_FILE}-wal`;
+export const JOURNAL_FILE = `${DATABASE_FILE}-journal`;
 
-/** The first pages of a database have its header, its table `meta` and the roots of the others. */
-export const DATABASE_START_BYTES = 65_536;
+/** Whether it is a file of the store that a start has kept as it found it. */
+export const isKeptFile = (name: string): boolean =>
+  /^store\.db(-wal|-journal)?\.stale-[0-9a-f]{12}$/.test(name);
 
 /** The file by which a running daemon and its HSMs recognize their home. */
 export const locateWitness = (home: Home): string =>

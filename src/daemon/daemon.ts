@@ -31,7 +31,7 @@ import { PermissionLog } from '../verdicts/recorder/permissions/permission-log.j
 import { startJobs, startServices } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
 import { RequiredWaits } from '../core/tasks/required-waits.js';
-import { mentionKeptLogs } from '../home/kept-logs.js';
+import { mentionKeptFiles } from './home/store-folder.js';
 import { mentionChanges } from '../cluster/recovery/refusal.js';
 
 export interface Daemon {
@@ -184,6 +184,6 @@ export async function startDaemon(
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
-    throw mentionKeptLogs(mentionChanges(error, recoveryChanges), config.home);
+    throw mentionKeptFiles(mentionChanges(error, recoveryChanges), config.home);
   }
 }

@@ -104,7 +104,6 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   ]);
   if (store.status === 'fulfilled') {
     cleanup.use(store.value.local);
-    cleanup.defer(store.value.beforeClose);
     // only the owner of the store may remove the sockets
     cleanup.defer(() => removeOwnRuntime(home));
     cleanup.defer(() => whileInPlace(() => rmSync(home.daemonRecord, { force: true })));

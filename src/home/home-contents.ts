@@ -9,13 +9,18 @@ import {
 } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { INTENTS_FOLDER, isIntentFile, TRIAL_FOLDER, type Home } from '../core/home-paths.js';
+import {
+  INTENTS_FOLDER,
+  isIntentFile,
+  isKeptFile,
+  TRIAL_FOLDER,
+  type Home,
+} from '../core/home-paths.js';
 import { pause } from '../core/deadline.js';
 import { isBackupId, isHsmId } from '../core/ids.js';
 import { readIdentity } from '../core/processes/process-identity.js';
 import { isCertificateFolder } from './certificate-folders.js';
 import { findHolder } from './lock-file.js';
-import { isKeptFile } from './kept-logs.js';
 
 /**
  * Matches the names of files that Keyspan writes. Nothing else is ever deleted, because a home's

@@ -34,6 +34,8 @@ export interface Moved {
   readonly store: string;
   /** the number of records that were moved; 0 if the store was already there */
   readonly records: number;
+  /** for the user, if a log was applied to the home's database */
+  readonly notice?: string | undefined;
 }
 
 /**
@@ -51,10 +53,11 @@ export async function moveStore(options: MoveOptions): Promise<Moved> {
     if (!installation) refuse('This home has never been started, so there is nothing to move.');
     const location = decodeLocation(installation);
     if (!location) options.finishLeaving?.();
+    const { notice } = db;
     if (to === 'sqlite') {
-      return { store, records: location ? await moveOut(db, location, options) : 0 };
+      return { store, records: location ? await moveOut(db, location, options) : 0, notice };
     }
-    return { store, records: await (location ? stay(location, to) : moveIn(db, options)) };
+    return { store, records: await (location ? stay(location, to) : moveIn(db, options)), notice };
   } finally {
     db.close();
   }

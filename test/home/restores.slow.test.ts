@@ -76,12 +76,12 @@ class TestHome {
     await callOperator(paths, 'AuditHead');
   }
 
-  async enter(state: State | 'terminated'): Promise<void> {
+  async enter(state: State): Promise<void> {
     if (state === 'running') return;
     const { pids } = this.#running!;
     this.#running = undefined;
     if (state === 'stopped') await this.keyspan('down');
-    else process.kill(pids[0]!, state === 'killed' ? 'SIGKILL' : 'SIGTERM');
+    else process.kill(pids[0]!, 'SIGKILL');
     for (const pid of pids) expect(await waitForExit(pid, EXIT_MS)).toBe(true);
   }
 
@@ -127,13 +127,6 @@ const RESTORES = {
 type Restore = keyof typeof RESTORES;
 type Cell = readonly [savedWhile: State, restore: Restore, state: State];
 
-/** `old store` is a start that repairs and destroys nothing, until the operator decides. */
-function expectOutcome([savedWhile, restore, state]: Cell): string[] | 'old store' {
-  if (!restore.endsWith('the database') || savedWhile === 'stopped') return ['saved'];
-  // without its log, a database from a running daemon lacks that daemon's changes
-  return savedWhile === 'running' && state !== 'stopped' ? ['later', 'saved'] : 'old store';
-}
-
 const CELLS = STATES.flatMap((savedWhile) =>
   (Object.keys(RESTORES) as Restore[]).flatMap((restore) =>
     STATES.map((state): Cell => [savedWhile, restore, state]),
@@ -154,13 +147,14 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 2)])(
     const home = await saveAndGoOn(savedWhile, state);
     home.shell(`cp -a home/store newest; ${RESTORES[restore]}`);
     await home.up();
-    const expected = expectOutcome(cell);
-    const status = String((await home.keyspan('status')).stdout);
-    const isRefused = expected === 'old store' && status.includes('store adopt');
-    expect(isRefused ? 'old store' : await home.tryKeys()).toEqual(expected);
-    // the other programs leave the later key on the token, where it shows the store's age
-    expect(restore === 'rsync' && status.includes('store adopt')).toBe(false);
-    if (!isRefused) return;
+    expect(home.listKeptFiles()).toEqual([]);
+    // the other programs leave the later key on the token, where it may show the store's age
+    const isRefused = String((await home.keyspan('status')).stdout).includes('store adopt');
+    expect(restore === 'rsync' && isRefused).toBe(false);
+    expect(await home.tryKeys()).toEqual(['saved']);
+    if (!restore.endsWith('the database')) return;
+    // a stop tells the tokens how new the store is
+    expect(isRefused || state !== 'stopped').toBe(true);
 
     await home.enter('stopped');
     home.shell('rm -r home/store; mv newest home/store');
@@ -168,77 +162,3 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 2)])(
     expect(await home.tryKeys()).toEqual(['later', 'saved']);
   },
 );
-
-test('a daemon whose log rsync has replaced saves its own, and names it', MANY_STEPS, async () => {
-  const home = await saveAndGoOn('running', 'running');
-  home.shell(`cp -a home newest; ${RESTORES.rsync}`);
-  const { code, stderr } = await home.keyspan('down');
-  const kept = home.listKeptFiles();
-  expect([code, kept.length]).toEqual([0, 2]);
-  home.shell('diff -r saved/hsms home/hsms >&2; cmp saved/store/store.db home/store/store.db');
-  const notices = await home.up();
-  for (const path of kept) expect([stderr, notices]).toEqual([named(path), named(path)]);
-  expect(await home.tryKeys()).toEqual(['saved']);
-
-  await home.enter('stopped');
-  home.shell(`mv home/store/store.db.stale-* newest/store/store.db
-    mv home/store/store.db-wal.stale-* newest/store/store.db-wal
-    rm -r home; mv newest home`);
-  await home.up();
-  expect(await home.tryKeys()).toEqual(['later', 'saved']);
-});
-
-test('a daemon whose database was overwritten leaves no log for an older release', async () => {
-  const home = await saveAndGoOn('stopped', 'running');
-  home.shell(RESTORES.cp);
-  await home.enter('terminated');
-  expect(home.listKeptFiles()).toHaveLength(1);
-  home.shell(`test ! -e ${LOG}`);
-});
-
-const named = (path: string) => expect.stringContaining(path);
-
-const LOG = 'home/store/store.db-wal';
-
-test.each([
-  ['an identical one', `cp ${LOG} draft`, 0],
-  ['an empty one', 'touch draft', 0],
-  ["an earlier opening's", 'cp saved/store/store.db-wal draft', 1],
-])('a log that is replaced by %s is merged at the stop', MANY_STEPS, async (_, prepare, kept) => {
-  const home = await saveAndGoOn('killed', 'running');
-  home.shell(`${prepare}; mv draft ${LOG}`);
-  await home.enter('stopped');
-  home.shell(`test ! -e ${LOG}`);
-  expect(home.listKeptFiles()).toHaveLength(kept);
-  await home.up();
-  expect(await home.tryKeys()).toEqual(['later', 'saved']);
-});
-
-test('a refused start names the log that was set aside, each time', MANY_STEPS, async () => {
-  const home = new TestHome();
-  await home.createKey('first');
-  home.shell('cp home/store/store.db without-log.db');
-  await home.enter('killed');
-  await home.createKey('second');
-  await home.enter('killed');
-  home.shell('mv home/store/store.db own.db; mv without-log.db home/store/store.db');
-  for (const attempt of ['first', 'second']) {
-    const { code, stderr } = await home.keyspan(...UP);
-    expect([code, stderr], attempt).toEqual([1, named(home.listKeptFiles()[0]!)]);
-    expect(stderr, attempt).not.toContain('--delete');
-  }
-  home.shell('mv own.db home/store/store.db');
-  await home.up();
-  expect(await home.tryKeys()).toEqual(['first', 'second']);
-});
-
-test('a log that is copied only after a refused start is applied', MANY_STEPS, async () => {
-  const home = new TestHome();
-  await home.createKey('first');
-  await home.enter('killed');
-  home.shell(`mv ${LOG} log`);
-  expect((await home.keyspan(...UP)).code).toBe(1);
-  home.shell(`mv log ${LOG}`);
-  await home.up();
-  expect(await home.tryKeys()).toEqual(['first']);
-});

@@ -14,7 +14,6 @@ import { note } from '../../terminal/output.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
 import { findDaemon, findStopSignal } from '../../home/home-processes.js';
-import { setAsideStaleWal } from '../../home/stale-wal.js';
 import { describeStop, isHomeless, type HomeReport } from './homeless-daemon.js';
 
 export interface StopOptions extends SharedOptions {
@@ -46,9 +45,6 @@ export async function stop(
   }
   if (!wasHomeless) return 'stopped';
   note(describeStop(report));
-  // in a copy of the folder, a stale log of 0.14.0 could no longer be recognized
-  const setAside = setAsideStaleWal(home);
-  if (setAside) note(setAside);
   return report.homeChange === 'renamed' ? 'stopped elsewhere' : 'stopped';
 }
 

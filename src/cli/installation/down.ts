@@ -19,7 +19,6 @@ import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { confirm } from '../../terminal/prompt.js';
 import { listOuterCommands } from '../../home/run-state/run-folder.js';
 import { HomeLock, waitForRestart, waitForStart } from '../../home/home-lock.js';
-import { describeSavedStores } from '../../home/kept-logs.js';
 import { stop, stopTimeoutMs, type StopOptions } from './daemon-stop.js';
 
 /** how long a deletion lets a start go on, before it stops that start's daemon */
@@ -75,7 +74,6 @@ async function down(options: DownOptions): Promise<number> {
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
   for (const { path, target } of links)
     note(line`${path} was a link. The files in ${target} were kept, because others may use them.`);
-  if (stopped) for (const saved of describeSavedStores(home)) note(saved);
   if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;

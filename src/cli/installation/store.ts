@@ -54,7 +54,13 @@ const OLDER_SETTINGS = [
 ].join('\n');
 
 type MoveResult =
-  | { readonly moved: { readonly store: string; readonly records: number } }
+  | {
+      readonly moved: {
+        readonly store: string;
+        readonly records: number;
+        readonly notice?: string;
+      };
+    }
   | { readonly failed: { readonly code: ErrorCode; readonly message: string } };
 
 /** Runs the move in a program of its own, because the command does not contain the store's code. */
@@ -70,12 +76,13 @@ async function moveStore(options: SharedOptions & { readonly to: string }): Prom
   const { stdout } = await promisify(execFile)(ownNode(), args);
   const result = JSON.parse(stdout) as MoveResult;
   if ('failed' in result) throw new KeyspanError(result.failed.code, result.failed.message);
-  const { store, records } = result.moved;
+  const { store, records, notice } = result.moved;
+  if (notice !== undefined) note(notice);
   // they may name the old store, or be for several machines
   if (records > 0) rmSync(home.lastStart, { force: true });
   const text =
     records === 0
       ? `The records are already in ${store}.`
       : `Moved ${records} records to ${store}.`;
-  return printResult(options, result.moved, text);
+  return printResult(options, { store, records }, text);
 }

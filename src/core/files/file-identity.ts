@@ -4,14 +4,13 @@ import { readFileSync, statSync, type BigIntStats } from 'node:fs';
 import { dirname } from 'node:path';
 import { tryOr } from '../fallback.js';
 
-export const formatIdentity = ({ ino, birthtimeNs }: BigIntStats): string =>
-  `${ino}:${birthtimeNs}`;
+const formatIdentity = ({ ino, birthtimeNs }: BigIntStats): string => `${ino}:${birthtimeNs}`;
 
 /**
  * Where a file system has no creation times, Node reports zero or the time of the last change. A
  * file that has not changed yet looks the same.
  */
-export const hasCreationTime = ({ birthtimeNs, ctimeNs }: BigIntStats): boolean =>
+const hasCreationTime = ({ birthtimeNs, ctimeNs }: BigIntStats): boolean =>
   birthtimeNs > 0n && birthtimeNs !== ctimeNs;
 
 /** @returns undefined if the folder cannot be examined */

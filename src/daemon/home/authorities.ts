@@ -13,7 +13,7 @@ import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isHomeInPlace } from '../../core/files/home-guard.js';
 import { hasTokensOrBackups } from '../../home/home-contents.js';
-import { hasKeptLog } from '../../home/kept-logs.js';
+import { listKeptFiles } from './store-folder.js';
 import { ensureRootCertificate, type RootCertificateOptions } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
@@ -43,8 +43,8 @@ export async function ensureAuthorities(
 }
 
 /**
- * Call this before the first commit. The database may only lack its write-ahead log, which would
- * no longer fit after a change.
+ * Call this before the first commit. A database of an earlier release may only lack its write-ahead
+ * log, which would no longer fit after a change.
  * @throws KeyspanError KeyspanConfig if the home has lost its records
  */
 export async function requireRecords(store: Store, home: Home): Promise<void> {
@@ -57,10 +57,11 @@ function requireNewHome(home: Home): void {
   const problem =
     `${home.root} has tokens or backups, but its database is empty or missing. Put a copy of ` +
     `${home.store} back.`;
-  // the keys' records may be in a log that was set aside
-  const message = hasKeptLog(home)
-    ? problem
-    : `${problem} To give up all its keys instead, run \`keyspan down --delete\`.`;
+  // the keys' records may be in a file that a start has kept
+  const message =
+    listKeptFiles(home).length > 0
+      ? problem
+      : `${problem} To give up all its keys instead, run \`keyspan down --delete\`.`;
   throw new KeyspanError('KeyspanConfig', message);
 }
 

@@ -10,9 +10,8 @@ import {
   persistCopiedRecords,
   takeCopiedRecords,
 } from '../../installation/nested-runs/daemon/home-copy.js';
-import { describeSavedStores } from '../../home/kept-logs.js';
-import { prepareWal } from '../../home/stale-wal.js';
 import { watchHome } from './home-watch.js';
+import { requireDatabaseOfLog } from './store-folder.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
@@ -22,8 +21,6 @@ interface LocalStore {
   readonly local: Store;
   /** for whoever has started the daemon */
   readonly notices: readonly string[];
-  /** must run before the store is closed */
-  readonly beforeClose: () => void;
 }
 
 /**
@@ -33,14 +30,14 @@ interface LocalStore {
 export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise<LocalStore> {
   if (ephemeral) {
     const local = await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
-    return { local, notices: [], beforeClose: watchHome(home, undefined) };
+    watchHome(home, undefined);
+    return { local, notices: [] };
   }
-  const setAside = prepareWal(home);
+  requireDatabaseOfLog(home);
   await persistCopiedRecords(home);
   const local = await SqliteStore.open(home.store);
-  const beforeClose = watchHome(home, local.watchFiles(home.store));
-  const notices = [...(setAside ? [setAside] : []), ...describeSavedStores(home)];
-  return { local, notices, beforeClose };
+  watchHome(home, local.watchFile(home.store));
+  return { local, notices: local.notice === undefined ? [] : [local.notice] };
 }
 
 /**

@@ -1,19 +1,20 @@
 import { realpathSync } from 'node:fs';
-import { relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { tryOr } from '../../core/fallback.js';
 import { HeldFile } from '../../core/files/held-file.js';
 import { findHomeChange, guardHome, type HomeChange } from '../../core/files/home-guard.js';
-import { locateWitness, type Home } from '../../core/home-paths.js';
+import { JOURNAL_FILE, locateWitness, type Home } from '../../core/home-paths.js';
 import { tellHsmsOfLostHome } from '../../cluster/supervision/process.js';
 import type { StatusDocument } from '../../protocol/keyspan/operator.js';
 import type { OverwriteWatch } from '../../store/sqlite/overwrite-watch.js';
-import { keepBothLogs, protectRestoredFiles } from './restored-files.js';
 
 /** Notices when the daemon's home is deleted, replaced or renamed (src/home/DESIGN.md). */
 class HomeWatch {
   readonly #home: Home;
   readonly #path: string;
   readonly #witness: HeldFile | undefined;
+  readonly #journalPath: string;
+  readonly #journal: HeldFile | undefined;
   readonly #database: OverwriteWatch | undefined;
   #hasToldHsms = false;
 
@@ -21,6 +22,8 @@ class HomeWatch {
     this.#home = home;
     this.#path = locateWitness(home);
     this.#witness = HeldFile.open(this.#path);
+    this.#journalPath = join(home.store, JOURNAL_FILE);
+    this.#journal = HeldFile.open(this.#journalPath);
     this.#database = database;
   }
 
@@ -28,15 +31,15 @@ class HomeWatch {
     if (this.#database?.isOverwritten) return this.#giveUpHome();
     const presence = this.#witness?.compare(this.#path);
     if (presence === 'other') return 'replaced';
-    if (presence !== 'missing') return this.#findWalChange();
+    if (presence !== 'missing') return this.#findJournalChange();
     // the daemon's working directory is its home, and follows a rename
     const moved = this.#witness?.compare(relative(this.#home.root, this.#path));
     return moved === 'same' ? 'renamed' : 'deleted';
   }
 
-  /** The latest changes are only in the write-ahead log. */
-  #findWalChange(): HomeChange | undefined {
-    const presence = this.#database?.walPresence;
+  /** SQLite keeps its journal open. Nobody could undo half a commit with one that has no name. */
+  #findJournalChange(): HomeChange | undefined {
+    const presence = this.#journal?.compare(this.#journalPath);
     if (presence === 'other') return this.#giveUpHome();
     return presence === 'missing' ? 'deleted' : undefined;
   }
@@ -49,23 +52,13 @@ class HomeWatch {
   }
 }
 
-let databaseMark: string | undefined;
-
-/** The text by which a copy of the open database can be recognized. */
-export const getDatabaseMark = (): string | undefined => databaseMark;
-
 /**
  * Guards a home from now on. Its store must be open.
  * @param database undefined for an ephemeral home
- * @returns a function to call before the store is closed
  */
-export function watchHome(home: Home, database: OverwriteWatch | undefined): () => void {
+export function watchHome(home: Home, database: OverwriteWatch | undefined): void {
   const watch = new HomeWatch(home, database);
-  databaseMark = database?.mark;
   guardHome(() => watch.findChange());
-  // this also runs after an uncaught error
-  process.once('exit', () => protectRestoredFiles(home, database));
-  return () => keepBothLogs(home, database);
 }
 
 /** The fields that a status gets if the home has changed. */

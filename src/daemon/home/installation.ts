@@ -34,8 +34,6 @@ import {
   findOwnProcess,
   STOP_SIGNAL,
 } from '../../home/home-processes.js';
-import { identifyStoreFiles } from '../../home/stale-wal.js';
-import { getDatabaseMark } from './home-watch.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 2;
@@ -141,7 +139,6 @@ export function recordDaemon(home: Home): void {
     runtime,
     stopSignal: STOP_SIGNAL,
     memoryKills: readMemoryKills(),
-    storeFiles: identifyStoreFiles(home, getDatabaseMark()),
   };
   try {
     replaceAtomically(home.daemonRecord, JSON.stringify(record), { mode: 0o600 });

@@ -2,7 +2,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { moveStore } from '../../store/move.js';
 import { finishLeaving, leaveEtcd } from './leave-etcd.js';
-import { prepareWal } from '../../home/stale-wal.js';
+import { requireDatabaseOfLog } from './store-folder.js';
 
 /**
  * The program behind `keyspan store move`, whose arguments are the home and the destination. It
@@ -11,7 +11,7 @@ import { prepareWal } from '../../home/stale-wal.js';
 async function main([root, to = '']: readonly string[]): Promise<object> {
   try {
     const home = findHome(root);
-    prepareWal(home);
+    requireDatabaseOfLog(home);
     const moved = await moveStore({
       directory: home.store,
       to,

@@ -17,9 +17,12 @@ import {
   isSameFolder,
   leadToSameFile,
 } from '../../core/files/file-identity.js';
-import { DATABASE_FILE, DATABASE_START_BYTES, newHome, type Home } from '../../core/home-paths.js';
+import { DATABASE_FILE, newHome, type Home } from '../../core/home-paths.js';
 import type { OwnerEvidence } from './owner-rule.js';
 import { UNKNOWN, type Folder, type Ownership } from './ownership-records.js';
+
+/** The first pages of a database have its table `meta`. */
+const DATABASE_START_BYTES = 65_536;
 
 /** Resolves links as far as the path exists. */
 const resolveExisting = (path: string): string =>

@@ -45,15 +45,15 @@ export class LibsqlDatabase implements Database {
   }
 
   /**
-   * libsql keeps the file open until its statements have been garbage collected. Leaving WAL mode
-   * merges the log now, and lets the next read release the exclusive lock.
+   * libsql keeps the file open until its statements have been garbage collected. With normal locking,
+   * the next read releases the lock.
    */
   close(): void {
     try {
       if (this.#connection.inTransaction) this.exec('ROLLBACK');
-      this.exec('PRAGMA journal_mode = DELETE; PRAGMA locking_mode = NORMAL; PRAGMA user_version');
+      this.exec('PRAGMA locking_mode = NORMAL; PRAGMA user_version');
     } catch {
-      // the file is in use or damaged, or the disk is full; the next owner reads the log
+      // the file is in use or damaged
     }
     this.#connection.close();
   }

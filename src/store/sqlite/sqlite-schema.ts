@@ -47,8 +47,8 @@ function deleteLeases(db: Database): void {
 /** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
 export const MIGRATIONS: readonly Migration[] = [createTables, deleteLeases];
 
-export const readPragma = (db: Database, name: 'user_version' | 'schema_version'): number =>
-  db.prepare<[], Record<string, number>>(`PRAGMA ${name}`).get()?.[name] ?? 0;
+const readVersion = (db: Database): number =>
+  db.prepare<[], { user_version: number }>('PRAGMA user_version').get()?.user_version ?? 0;
 
 /**
  * Migrates a database to the newest schema within the caller's transaction. SQLite's user_version
@@ -56,7 +56,7 @@ export const readPragma = (db: Database, name: 'user_version' | 'schema_version'
  * @throws StoreVersion when the schema is newer than this Keyspan supports
  */
 export function migrate(db: Database, migrations: readonly Migration[] = MIGRATIONS): void {
-  const version = readPragma(db, 'user_version');
+  const version = readVersion(db);
   if (version > migrations.length) {
     throw new KeyspanError(
       'StoreVersion',

@@ -21,7 +21,11 @@ function attempt(rule: AwsRuleId, enforcement: EnforcementSettings, isSeeded = f
   } catch (error) {
     isRefused = error === refusal;
   }
-  return { isRefused, accepted: call.breaches?.[0]?.rule, refused: call.refusedBreach?.breach.rule };
+  return {
+    isRefused,
+    accepted: call.breaches?.[0]?.rule,
+    refused: call.refusedBreach?.breach.rule,
+  };
 }
 
 const outcome = (rule: AwsRuleId, isRefused: boolean) => ({

@@ -82,11 +82,10 @@ async function startCopy(...options: string[]) {
   );
   await callOperator(paths, 'AuditHead');
   const hsms: number[] = cluster.hsms.map((hsm: { pid: number }) => hsm.pid);
-  // a log that is set aside keeps its content
   const describeFiles = (): string =>
     shell(
       'test -d home || exit 0; find home -type d | sort; ' +
-        'find home -type f -exec sha1sum {} + | sed "s/\\.stale-.*//" | sort',
+        'find home -type f -exec sha1sum {} + | sort',
     );
   const createKey = () => kms.send(new CreateKeyCommand({}));
   const requests = { addAlias, encrypt, putObject, createKey };
@@ -173,28 +172,7 @@ test.each([...REGRESSIONS, ...sample(OTHERS, 1)])(
   },
 );
 
-test("a killed daemon's log is applied only to its own database", MANY_STEPS, async () => {
-  const running = await startCopy();
-  const { home, moved, shell } = running;
-  await signal(running, 'SIGKILL');
-  shell(`cp -a home moved; ${TAR}; chmod -R go= home`);
-  expect((await run(home, ...UP)).stderr).toContain('The write-ahead log');
-  expect(await listAliases(home)).toEqual(['saved']);
-  expect(readdirSync(join(home, 'store')).join()).toContain('store.db-wal.stale-');
-  await run(moved, ...UP);
-  expect(await listAliases(moved)).toEqual(['later', 'saved']);
-});
-
-test("a killed daemon's log is applied if it was restored with its database", async () => {
-  const running = await startCopy();
-  const { home, shell } = running;
-  await signal(running, 'SIGKILL');
-  shell('cp -a home/store copied; rm home/store/store.db; cp -a copied/. home/store');
-  await run(home, ...UP);
-  expect(await listAliases(home)).toEqual(['later', 'saved']);
-});
-
-test('a copy is noticed between any two commits, and a kill then does no harm', async () => {
+test('a copy is noticed between any two commits, and can be repeated after a kill', async () => {
   const running = await startCopy();
   const { home, shell } = running;
   const copying = promisify(execFile)('cp', ['-a', `${saved.home}/.`, home]);
@@ -204,12 +182,12 @@ test('a copy is noticed between any two commits, and a kill then does no harm', 
   await Promise.allSettled([copying, addUntilRefused('a'), addUntilRefused('b')]);
   await expect(running.addAlias('refused')).rejects.toThrow(CHANGED);
   await signal(running, 'SIGKILL');
+  shell('cp -a "$SAVED"/. home');
   await run(home, ...UP);
-  expect(shell('ls home/store')).toContain('store.db-wal.stale-');
   expect(await listAliases(home)).toEqual(['saved']);
 });
 
-test('a daemon that crashes does not merge its log into an overwritten database', async () => {
+test('a daemon that crashes does not write to an overwritten database', async () => {
   const preload = join(temporaryDirectory(), 'crash.cjs');
   writeFileSync(preload, "process.on('SIGUSR2', () => { throw new Error('a crash'); });");
   vi.stubEnv('NODE_OPTIONS', `${process.env['NODE_OPTIONS'] ?? ''} --require "${preload}"`);
@@ -221,11 +199,11 @@ test('a daemon that crashes does not merge its log into an overwritten database'
   expect(await listAliases(running.home)).toEqual(['saved']);
 });
 
-test('a deleted log or key is reported, and a clean stop saves the changes', async () => {
+test('a deleted journal or key is reported, and nothing is lost', async () => {
   const { home, shell, addAlias } = await startCopy();
   shell('mv home/secrets/installation.key key');
   expect((await run(home, 'status')).stdout).toContain('installation.key is missing');
-  shell('mv key home/secrets/installation.key; rm home/store/store.db-wal');
+  shell('mv key home/secrets/installation.key; rm home/store/store.db-journal');
   await expect(addAlias('refused')).rejects.toThrow(CHANGED);
   await run(home, ...UP);
   expect(await listAliases(home)).toEqual(['later', 'saved']);

@@ -48,7 +48,7 @@ describe("Node's built-in SQLite", { tags: 'libsql' }, () => {
   });
 
   test.for(['libsql', 'the built-in SQLite'])(
-    'and libsql exclude each other, and read the log after a kill -9 of %s',
+    'and libsql exclude each other, and read the file after a kill -9 of %s',
     async (owner, { skip }) => {
       if (other === undefined) return skip(REASON);
       const directory = temporaryDirectory();
@@ -63,9 +63,8 @@ describe("Node's built-in SQLite", { tags: 'libsql' }, () => {
       ]);
       child.kill('SIGKILL');
       await once(child, 'exit');
-      expect(readdirSync(directory).sort()).toEqual(['store.db', 'store.db-wal']);
+      expect(readdirSync(directory).sort()).toEqual(['store.db', 'store.db-journal']);
       expect(change(second, directory, '')).toBe('kept');
-      expect(readdirSync(directory)).toEqual(['store.db']);
     },
   );
 

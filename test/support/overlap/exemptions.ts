@@ -51,7 +51,7 @@ export const WITHOUT_CONFLICT = [
   exempt('job', 'websocket/websocket.ts', 'pings the connections, and closes those that are dead'),
   exempt('operator', 'KmsCall LoadStart LoadStop', "only sends KMS's own actions, or stops that"),
   exempt('job', 'operator/load-generator.ts', 'only sends Encrypt or GenerateRandom'),
-  exempt('clean-up', 'hsm/token/softhsm.ts home/stale-wal.ts', 'removes nothing'),
+  exempt('clean-up', 'hsm/token/softhsm.ts', 'removes nothing'),
   exempt(
     'clean-up',
     `cluster/backups/backups.ts daemon/s3/s3-service.ts daemon/home/installation.ts
