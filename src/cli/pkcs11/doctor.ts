@@ -10,6 +10,11 @@ import { LIMITS } from '../../core/limits.js';
 import { isOnPath, readVariable, type Environment } from '../../core/processes/environment.js';
 import { isKeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
+import {
+  abortsOnGcmWithoutData,
+  GCM_PROBLEM,
+  GCM_REMEDY,
+} from '../../core/pkcs11-libraries/gcm-probe.js';
 import { findCacheInUse, findModuleLibrary } from '../../core/pkcs11-libraries/module-profile.js';
 import { suggestStart } from '../../home/service.js';
 import type { InstallationStatus, TokenStatus } from '../../protocol/keyspan/operator.js';
@@ -119,6 +124,7 @@ async function machine(): Promise<Finding[]> {
       await loadModules();
       return 'the native modules can be loaded';
     }),
+    ...(abortsOnGcmWithoutData() ? [warning(GCM_PROBLEM, GCM_REMEDY)] : []),
     checkAlgorithms(),
   ];
 }

@@ -9,6 +9,7 @@ import { currentRevision } from '../../store/revision.js';
 import { WatchCache } from '../../store/watch-cache.js';
 import type { Entry, Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
+import type { IntentFiles } from './intent-files.js';
 
 /**
  * A key moves through the states intent → live → tombstone, or intent → abandoned. Each transition
@@ -66,11 +67,14 @@ export interface LiveEntry {
 }
 
 const FIRST = { revision: 1, record: null } as const;
+/** How an intent that is only a file reads. Its epoch and purpose come with its commit. */
+const FILED: LedgerEntry = { state: 'intent', epoch: 0, purpose: 'new', proof: null, ...FIRST };
 
 /** A recorded attempt to create a key. */
 export interface Intent {
   readonly id: HsmKeyId;
-  readonly modRevision: number;
+  /** null if the intent is only a file */
+  readonly modRevision: number | null;
   readonly epoch: number;
   readonly purpose: string;
 }
@@ -90,6 +94,10 @@ export class KeyLedger implements AsyncDisposable {
   readonly #cluster: ClusterId;
   readonly #entries: WatchCache<LedgerEntry>;
   readonly #listeners: Set<Listener>;
+  #files: IntentFiles | undefined;
+  /** the intents that have a file, and no entry in the store yet */
+  readonly #filed = new Set<HsmKeyId>();
+  #filedChanges = 0;
   /** cached until the next change, because every HSM is compared with thousands of entries */
   #all: { changes: number; entries: ReadonlyMap<HsmKeyId, LedgerEntry> } | undefined;
 
@@ -116,6 +124,30 @@ export class KeyLedger implements AsyncDisposable {
     return new KeyLedger(store, cluster, entries, listeners);
   }
 
+  /** Keeps new intents in these files, and takes over those that an earlier daemon has left. */
+  keepIntentsIn(files: IntentFiles): void {
+    this.#files = files;
+    const endIfDecided = (id: HsmKeyId): void => {
+      if (this.#filed.has(id) && this.#entries.get(this.#key(id))) this.#endFiledIntent(id);
+    };
+    for (const id of files.list()) {
+      this.#beginFiledIntent(id);
+      endIfDecided(id);
+    }
+    this.onChange((ids) => ids.forEach(endIfDecided));
+  }
+
+  #beginFiledIntent(id: HsmKeyId): void {
+    this.#filed.add(id);
+    this.#filedChanges += 1;
+  }
+
+  #endFiledIntent(id: HsmKeyId): void {
+    if (!this.#filed.delete(id)) return;
+    this.#filedChanges += 1;
+    this.#files?.remove(id);
+  }
+
   /** @returns a function that removes the listener */
   onChange(listener: Listener): () => void {
     this.#listeners.add(listener);
@@ -123,7 +155,11 @@ export class KeyLedger implements AsyncDisposable {
   }
 
   get(id: HsmKeyId): LedgerEntry | undefined {
-    return this.#entries.get(this.#key(id))?.value;
+    return this.#entries.get(this.#key(id))?.value ?? this.#findFiled(id);
+  }
+
+  #findFiled(id: HsmKeyId): LedgerEntry | undefined {
+    return this.#filed.has(id) ? FILED : undefined;
   }
 
   /** the store revision that this ledger has caught up to */
@@ -133,10 +169,10 @@ export class KeyLedger implements AsyncDisposable {
 
   /** grows whenever entries change */
   get changes(): number {
-    return this.#entries.changes;
+    return this.#entries.changes + this.#filedChanges;
   }
 
-  /** All entries, sorted by id. */
+  /** All entries, sorted by id, and then the intents that are only files. */
   all(): ReadonlyMap<HsmKeyId, LedgerEntry> {
     const { changes } = this;
     // called only because it throws while the cache is unreliable
@@ -152,10 +188,21 @@ export class KeyLedger implements AsyncDisposable {
       const id = key.slice(prefix.length);
       if (isHsmKeyId(id)) all.set(id, value);
     }
+    for (const id of this.#filed) if (!all.has(id)) all.set(id, FILED);
     return all;
   }
 
   async createIntent(id: HsmKeyId, options: { epoch: number; purpose: string }): Promise<Intent> {
+    if (this.#files) {
+      // a key from another cluster keeps its id
+      if (this.get(id)) throw new KeyspanError('StoreConflict');
+      this.#beginFiledIntent(id);
+      await this.#files.add(id).catch((error: unknown) => {
+        this.#endFiledIntent(id);
+        throw error;
+      });
+      return { id, modRevision: null, ...options };
+    }
     const key = this.#key(id);
     const value = encode({ ...options, state: 'intent', ...FIRST, proof: null });
     const modRevision = await this.#store.commit({
@@ -187,7 +234,7 @@ export class KeyLedger implements AsyncDisposable {
   ): Promise<Intent> {
     const key = this.#key(id);
     const entry = await this.#store.get(key);
-    const before = entry && decode(entry);
+    const before = entry ? decode(entry) : this.#findFiled(id);
     if (before?.state === 'live' || before?.state === 'intent') {
       throw new KeyspanError('StoreConflict');
     }
@@ -239,16 +286,17 @@ export class KeyLedger implements AsyncDisposable {
    */
   async abandon(id: HsmKeyId): Promise<boolean> {
     for (;;) {
-      const entry = await this.#store.get(this.#key(id));
-      if (!entry) return true;
-      const value = decode(entry);
-      if (value.state !== 'intent') {
+      const key = this.#key(id);
+      const entry = await this.#store.get(key);
+      const value = entry ? decode(entry) : this.#findFiled(id);
+      if (!value) return true;
+      if (entry && value.state !== 'intent') {
         await this.reached(entry.modRevision);
         return value.state === 'abandoned';
       }
       const part: CommitPart = {
-        compares: [{ key: entry.key, modRevision: entry.modRevision }],
-        writes: [{ op: 'put', key: entry.key, value: encode({ ...value, state: 'abandoned' }) }],
+        compares: [{ key, modRevision: entry?.modRevision ?? null }],
+        writes: [{ op: 'put', key, value: encode({ ...value, state: 'abandoned' }) }],
       };
       if (await this.#tryCommit(part)) return true;
     }
@@ -256,6 +304,7 @@ export class KeyLedger implements AsyncDisposable {
 
   /** Removes an intent without deciding it. Its copies become unknown copies, which are kept. */
   async dropIntent(id: HsmKeyId): Promise<void> {
+    this.#endFiledIntent(id);
     const entry = await this.#store.get(this.#key(id));
     if (!entry || decode(entry).state !== 'intent') return;
     await this.#tryCommit({

@@ -1,6 +1,6 @@
 // The requests to, and reports from, the process that examines a PKCS #11 module.
 
-export type ModuleQuestion = ShowQuestion | ProbeQuestion;
+export type ModuleQuestion = ShowQuestion | ProbeQuestion | GcmQuestion;
 
 export interface ShowQuestion {
   readonly kind: 'show';
@@ -19,6 +19,14 @@ export interface ProbeQuestion {
   readonly slot?: number | undefined;
   /** mechanisms that HSMs need, without the prefix CKM_ */
   readonly mechanisms: readonly string[];
+}
+
+/** Asks for AES-GCM without additional data. What matters is whether the process survives. */
+export interface GcmQuestion {
+  readonly kind: 'gcm';
+  readonly library: string;
+  /** an empty folder for a token */
+  readonly directory: string;
 }
 
 export interface ProbeReport {

@@ -1,7 +1,8 @@
+import { abortsOnGcmWithoutData } from '../../core/pkcs11-libraries/gcm-probe.js';
 import { CKA, CKK, CKM, CKR } from '../../core/pkcs11.js';
 import type { P11Value } from '../../protocol/p11/attributes.js';
 import type { P11Arg, P11CallName } from '../../protocol/p11/calls.js';
-import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
+import { isGcmWithoutData, type P11Mechanism } from '../../protocol/p11/mechanism.js';
 import type { LibraryCopy } from '../token/instances/library-copy.js';
 import { KeyInspector } from './key-inspector.js';
 import { callNative } from './native-calls.js';
@@ -38,6 +39,10 @@ function countDigits(value: P11Value): number {
   return first < 0 ? 0 : (value as Uint8Array).length - first;
 }
 
+/** Direct calls must ask this too, because it depends on a parameter and not on the key. */
+export const isFatalGcm = (mechanism: P11Mechanism | null): boolean =>
+  isGcmWithoutData(mechanism) && abortsOnGcmWithoutData();
+
 /**
  * Refuses the arguments that are known to crash SoftHSM2 2.6.1, which accepts a key of any type for
  * RSA and DSA signatures and never validates a key's components. Only the call that would crash is
@@ -61,6 +66,8 @@ export class CrashGuard {
    */
   check(name: P11CallName, args: readonly P11Arg[]): number | undefined {
     const [session, mechanism, key] = args as [number, P11Mechanism | null, number];
+    const isCipherInit = name === 'C_EncryptInit' || name === 'C_DecryptInit';
+    if (isCipherInit && isFatalGcm(mechanism)) return CKR.FUNCTION_FAILED;
     if (name === 'C_WrapKey' || name === 'C_UnwrapKey') {
       const isBad = RSA.has(mechanism?.type ?? 0) && this.#isIncompleteRsa(key);
       const isWrappedBad = name === 'C_WrapKey' && this.#isIncompleteGroupKey(args[3] as number);

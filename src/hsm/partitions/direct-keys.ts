@@ -8,7 +8,7 @@ import type { P11Request } from '../../protocol/p11/codec.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import type { LibraryCopy } from '../token/instances/library-copy.js';
 import type { PermitFile } from '../../core/processes/permit-file.js';
-import type { CrashGuard } from './crash-guard.js';
+import { isFatalGcm, type CrashGuard } from './crash-guard.js';
 import { callNative } from './native-calls.js';
 import type { WorkingCopies } from './working-copies.js';
 
@@ -102,7 +102,7 @@ export class DirectKeys {
     if (!use || (use.generation !== undefined && !permits.isValid(use.generation)))
       return undefined;
     const [, data, last] = request.args as [number, Uint8Array | null, Uint8Array | number];
-    if (data === null || data.length === 0) return undefined;
+    if (data === null || data.length === 0 || isFatalGcm(mechanism)) return undefined;
     const { library, openSession } = this.#options;
     const session = (this.#session ??= openSession());
     const begun = callNative(library, init.call as P11CallName, [session, mechanism, use.used]);

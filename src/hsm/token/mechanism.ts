@@ -1,4 +1,6 @@
 import { asBuffer } from '../../core/bytes.js';
+import { KeyspanError } from '../../core/errors.js';
+import { abortsOnGcmWithoutData, GCM_REFUSAL } from '../../core/pkcs11-libraries/gcm-probe.js';
 import { CKM } from '../../core/pkcs11.js';
 import { PARAMS, type Mechanism } from './cryptoki.js';
 
@@ -37,6 +39,12 @@ const EMPTY_NON_NULL = Buffer.alloc(16).subarray(0, 0);
 export const nonNullBuffer = (bytes: Uint8Array): Buffer =>
   bytes.length === 0 ? EMPTY_NON_NULL : asBuffer(bytes);
 
+/** @throws KeyspanError HsmMechanismParamInvalid if the call would end this process */
+export function checkGcmData(aad: Uint8Array): void {
+  if (aad.length > 0 || !abortsOnGcmWithoutData()) return;
+  throw new KeyspanError('HsmMechanismParamInvalid', GCM_REFUSAL);
+}
+
 const NONE: Buffer = Buffer.alloc(0);
 const gcmParameter = {
   type: PARAMS.GCM,
@@ -53,6 +61,7 @@ const gcmMechanism: Mechanism = { mechanism: CKM.AES_GCM, parameter: gcmParamete
  * parameters.
  */
 export function aesGcm(iv: Buffer, aad: Buffer): Mechanism {
+  checkGcmData(aad);
   gcmParameter.iv = iv;
   gcmParameter.aad = aad;
   return gcmMechanism;

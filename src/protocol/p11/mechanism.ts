@@ -217,3 +217,8 @@ const ALL: ReadonlySet<number> = new Set([
 export function getStockMechanisms(version: StockVersion): ReadonlySet<number> {
   return version === 0 ? FIRST : ALL;
 }
+
+export const isGcmWithoutData = (mechanism: P11Mechanism | null): boolean =>
+  mechanism?.type === CKM.AES_GCM &&
+  mechanism.parameter?.kind === 'gcm' &&
+  (mechanism.parameter.aad?.length ?? 0) === 0;

@@ -45,8 +45,8 @@ export class LibsqlDatabase implements Database {
   }
 
   /**
-   * libsql keeps the file open until its statements have been garbage collected. With normal locking,
-   * the next read releases the lock.
+   * libsql keeps the file open until its statements have been garbage collected. With normal
+   * locking, the next read releases the lock.
    */
   close(): void {
     try {

@@ -3,7 +3,7 @@ import { asBuffer } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKM } from '../../../core/pkcs11.js';
 import { PARAMS, type Mechanism } from '../cryptoki.js';
-import { GCM_IV_BYTES } from '../mechanism.js';
+import { checkGcmData, GCM_IV_BYTES } from '../mechanism.js';
 import type { Handle, Token } from '../token.js';
 import { DECRYPTION_FAILURES, decryptWith, encryptWith } from './cipher.js';
 import { undecryptable } from './undecryptable.js';
@@ -44,6 +44,7 @@ function gcmParameter({ iv, aad, tagBits = 128 }: AesCipher): Mechanism['paramet
   if (!iv || iv.length === 0 || !isTag) throw invalidParameter();
   const ivBits = iv.length * 8;
   const given = aad ? asBuffer(aad) : EMPTY;
+  checkGcmData(given);
   const parameter = { type: PARAMS.GCM, iv: asBuffer(iv), ivBits, aad: given, tagBits };
   return parameter;
 }

@@ -9,7 +9,7 @@ import { ckrName } from '../../../core/pkcs11.js';
 import { extractCkr } from '../ckr.js';
 import { loadCryptoki, type Cryptoki } from '../cryptoki.js';
 import { readModule } from './contents.js';
-import { probeModule } from './suitability.js';
+import { probeModule, tryGcmWithoutData } from './suitability.js';
 
 const MESSAGES = 3;
 
@@ -42,6 +42,7 @@ function traced(cryptoki: Cryptoki): Cryptoki {
 const examine = (question: ModuleQuestion): unknown => {
   sendMessage({ call: 'dlopen' });
   const cryptoki = traced(loadCryptoki(question.library));
+  if (question.kind === 'gcm') return tryGcmWithoutData(cryptoki, question);
   return question.kind === 'show'
     ? readModule(cryptoki, question)
     : probeModule(cryptoki, question);
@@ -55,4 +56,5 @@ try {
   // the loader's error is more informative than ours
   const refusal = cause instanceof Error ? `it cannot be loaded: ${cause.message}` : message;
   sendMessage(code === undefined ? { refusal } : { failed, returned: ckrName(code) });
+  process.exitCode = 1;
 }

@@ -1,11 +1,18 @@
 // Tests on a new token whether a PKCS #11 module has what HSMs need (src/hsm/token/DESIGN.md).
 import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { asBuffer } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU, ckrName } from '../../../core/pkcs11.js';
-import type { ProbeQuestion, ProbeReport } from '../../../core/pkcs11-libraries/module-report.js';
+import { readModuleProfile } from '../../../core/pkcs11-libraries/module-profile.js';
+import type {
+  GcmQuestion,
+  ProbeQuestion,
+  ProbeReport,
+} from '../../../core/pkcs11-libraries/module-report.js';
 import { extractCkr } from '../ckr.js';
 import { PARAMS, type Cryptoki, type Handle, type NativeTemplate } from '../cryptoki.js';
+import { prepareTokenDirectory } from '../softhsm.js';
 import { initialize } from './contents.js';
 
 /** the PIN that opencryptoki requires for a new token; other modules accept any */
@@ -21,9 +28,7 @@ export function probeModule(cryptoki: Cryptoki, question: ProbeQuestion): ProbeR
   try {
     const { libraryDescription, manufacturerID } = cryptoki.C_GetInfo();
     const slot = createToken(cryptoki, question.slot);
-    const session = cryptoki.C_OpenSession(slot, CKF.SERIAL_SESSION | CKF.RW_SESSION);
-    cryptoki.C_Login(session, CKU.USER, PIN);
-    const trial = new Trial(cryptoki, session);
+    const trial = new Trial(cryptoki, slot);
     const missing = missingMechanisms(cryptoki.C_GetMechanismList(slot), question.mechanisms);
     const failed = CHECKS.flatMap(([need, check]) => listProblems(need, () => check(trial)));
     return {
@@ -35,6 +40,17 @@ export function probeModule(cryptoki: Cryptoki, question: ProbeQuestion): ProbeR
   } finally {
     cryptoki.C_Finalize();
   }
+}
+
+export function tryGcmWithoutData(cryptoki: Cryptoki, { directory }: GcmQuestion): true {
+  const { variable, file } = readModuleProfile().configuration;
+  prepareTokenDirectory(directory);
+  process.env[variable] = join(directory, file);
+  initialize({ initialize: (options) => cryptoki.C_Initialize(options) });
+  const trial = new Trial(cryptoki, createToken(cryptoki, undefined));
+  trial.gcm('Encrypt', trial.aes(), Buffer.from('an order of ten'), Buffer.alloc(0));
+  cryptoki.C_Finalize();
+  return true;
 }
 
 const missingMechanisms = (present: readonly number[], needed: readonly string[]): string[] =>
@@ -87,9 +103,10 @@ class Trial {
   readonly cryptoki: Cryptoki;
   readonly session: Handle;
 
-  constructor(cryptoki: Cryptoki, session: Handle) {
+  constructor(cryptoki: Cryptoki, slot: Handle) {
     this.cryptoki = cryptoki;
-    this.session = session;
+    this.session = cryptoki.C_OpenSession(slot, CKF.SERIAL_SESSION | CKF.RW_SESSION);
+    cryptoki.C_Login(this.session, CKU.USER, PIN);
   }
 
   aes(more: NativeTemplate = []): Handle {
@@ -111,18 +128,18 @@ class Trial {
     const codes = new Set<string>();
     catchError(() => {
       const key = this.aes();
-      const sealed = this.#gcm('Encrypt', key, Buffer.from('an order of ten'));
+      const sealed = this.gcm('Encrypt', key, Buffer.from('an order of ten'));
       const altered = Buffer.from(sealed);
       altered[0] = (altered[0] ?? 0) ^ 1;
       for (const wrong of [altered, sealed.subarray(0, 20), sealed.subarray(0, 8)]) {
-        const code = extractCkr(catchError(() => this.#gcm('Decrypt', key, wrong)));
+        const code = extractCkr(catchError(() => this.gcm('Decrypt', key, wrong)));
         if (code !== undefined) codes.add(ckrName(code).slice('CKR_'.length));
       }
     });
     return [...codes].filter((code) => code in CKR);
   }
 
-  #gcm(what: 'Encrypt' | 'Decrypt', key: Handle, data: Buffer): Buffer {
+  gcm(what: 'Encrypt' | 'Decrypt', key: Handle, data: Buffer, aad = Buffer.from('probe')): Buffer {
     const session = this.cryptoki.C_OpenSession(
       this.cryptoki.C_GetSessionInfo(this.session).slotID,
       CKF.SERIAL_SESSION | CKF.RW_SESSION,
@@ -131,7 +148,7 @@ class Trial {
       type: PARAMS.GCM,
       iv: Buffer.alloc(GCM_IV_BYTES, 7),
       ivBits: GCM_IV_BYTES * 8,
-      aad: Buffer.from('probe'),
+      aad,
       tagBits: GCM_TAG_BITS,
     };
     try {
