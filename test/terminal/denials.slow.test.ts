@@ -313,7 +313,9 @@ describe('no statement can allow a request', () => {
   test('with a wrong secret', async () => {
     const user = { ...(await newUser()), secretAccessKey: 'wrong' };
     const { shown } = await denied(() => kms('ListKeys', {}, user));
-    expect(shown).toMatch(/InvalidSignatureException\n[^]*its credentials were refused\.$/);
+    expect(shown).toMatch(
+      /InvalidSignatureException\n[^]*its credentials were refused\.\n.*keyspan env/,
+    );
   });
 });
 

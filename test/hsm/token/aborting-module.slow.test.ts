@@ -12,7 +12,11 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 function buildModule() {
   const folder = temporaryDirectory();
   const library = join(folder, 'libsofthsm2.so');
-  const flags = ['-shared', '-fPIC', '-I/usr/include/p11-kit-1', `-DREAL="${findModuleLibrary()}"`];
+  const real = findModuleLibrary();
+  const names = execFileSync('nm', ['-D', real], { encoding: 'utf8' }).match(/\bC_\w+/g)!;
+  const others = names.filter((name) => !/^C_(GetFunctionList|(En|De)cryptInit)$/.test(name));
+  const forwards = others.map((name) => `FORWARD(${name})`).join(' ');
+  const flags = ['-shared', '-fPIC', `-DREAL="${real}"`, `-DOTHER_FUNCTIONS=${forwards}`];
   const source = join(import.meta.dirname, 'aborting-softhsm.c');
   execFileSync('cc', [...flags, source, '-ldl', '-o', library]);
   return { KEYSPAN_HSM_MODULE: library, XDG_CACHE_HOME: folder };

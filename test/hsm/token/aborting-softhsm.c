@@ -1,52 +1,60 @@
-// SoftHSM2 as a build with the C++ library's assertions behaves. REAL is the real library's path.
+// SoftHSM2 as a build with the C++ library's assertions behaves. REAL is the real library's path,
+// and OTHER_FUNCTIONS has a FORWARD for each function that is not defined here.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <p11-kit/pkcs11.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 
-static CK_FUNCTION_LIST functions;
-static CK_C_EncryptInit encrypt_init;
-static CK_C_DecryptInit decrypt_init;
+typedef unsigned long word;
+typedef word (*function)(word, word, word, word, word, word, word, word);
 
-static void check(const CK_MECHANISM *mechanism) {
-  const CK_GCM_PARAMS *parameter = mechanism->pParameter;
-  if (mechanism->mechanism == CKM_AES_GCM && parameter->ulAADLen == 0) abort();
-}
-
-static CK_RV checked_encrypt(CK_SESSION_HANDLE session, CK_MECHANISM *how, CK_OBJECT_HANDLE key) {
-  check(how);
-  return encrypt_init(session, how, key);
-}
-
-static CK_RV checked_decrypt(CK_SESSION_HANDLE session, CK_MECHANISM *how, CK_OBJECT_HANDLE key) {
-  check(how);
-  return decrypt_init(session, how, key);
-}
+enum { CKM_AES_GCM = 0x1087, AAD_LENGTH_WORD = 4, LIST_WORDS = 69 };
 
 // An HSM loads a copy of this library for each token, and each needs a SoftHSM2 of its own.
-static void *load_own_copy(void) {
+static void *find(const char *name) {
   static void *library;
-  if (library) return library;
-  char path[32];
-  int copy = memfd_create("softhsm2", 0);
-  sendfile(copy, open(REAL, O_RDONLY), NULL, INT_MAX);
-  snprintf(path, sizeof path, "/proc/self/fd/%d", copy);
-  return library = dlopen(path, RTLD_NOW);
+  if (!library) {
+    char path[32];
+    int copy = memfd_create("softhsm2", 0);
+    sendfile(copy, open(REAL, O_RDONLY), NULL, INT_MAX);
+    snprintf(path, sizeof path, "/proc/self/fd/%d", copy);
+    library = dlopen(path, RTLD_NOW);
+  }
+  return dlsym(library, name);
 }
 
-CK_RV C_GetFunctionList(CK_FUNCTION_LIST **list) {
-  CK_C_GetFunctionList get = (CK_C_GetFunctionList)dlsym(load_own_copy(), __func__);
-  CK_RV rv = get(list);
-  functions = **list;
-  encrypt_init = functions.C_EncryptInit;
-  decrypt_init = functions.C_DecryptInit;
-  functions.C_EncryptInit = checked_encrypt;
-  functions.C_DecryptInit = checked_decrypt;
-  *list = &functions;
+#define FORWARD(name)                                                         \
+  word name(word a, word b, word c, word d, word e, word f, word g, word h) { \
+    return ((function)find(#name))(a, b, c, d, e, f, g, h);                   \
+  }
+OTHER_FUNCTIONS
+
+static word begin(const char *name, word session, word *mechanism, word key) {
+  if (mechanism[0] == CKM_AES_GCM && ((word *)mechanism[1])[AAD_LENGTH_WORD] == 0) abort();
+  return ((function)find(name))(session, (word)mechanism, key, 0, 0, 0, 0, 0);
+}
+
+word C_EncryptInit(word session, word *mechanism, word key) {
+  return begin(__func__, session, mechanism, key);
+}
+
+word C_DecryptInit(word session, word *mechanism, word key) {
+  return begin(__func__, session, mechanism, key);
+}
+
+word C_GetFunctionList(void ***list) {
+  static void *functions[LIST_WORDS];
+  word rv = ((word (*)(void ***))find(__func__))(list);
+  memcpy(functions, *list, sizeof functions);
+  for (int at = 0; at < LIST_WORDS; at++) {
+    if (functions[at] == find("C_EncryptInit")) functions[at] = C_EncryptInit;
+    if (functions[at] == find("C_DecryptInit")) functions[at] = C_DecryptInit;
+  }
+  *list = functions;
   return rv;
 }

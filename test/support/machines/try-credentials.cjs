@@ -13,7 +13,8 @@ const sdk = ({ credentials }) => ({
   maxAttempts: 1,
 });
 
-async function connect(options) {
+async function connect({ credentials, certificate, privateKey, endpoints, tunnel }) {
+  const options = { credentials, certificate, privateKey, endpoints, tunnel };
   const client = await KeyspanClient.connect({ ca, connectTimeoutMs: 0, ...options });
   try {
     await client.call('ListKeys');
