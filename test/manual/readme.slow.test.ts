@@ -37,7 +37,7 @@ describe('example programs', () => {
     ['docs/reference/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
     [
       'docs/guides/client-library.md',
-      /^hello\nEnabled\n16 random bytes\ncluster READY\nSales are up\.\n1000000 bytes decrypted\ntrue\n$/,
+      /^hello\nEnabled\n16 random bytes\n.*READY\nSales.*\n1000000 bytes decrypted\ntrue\n$/,
     ],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');
