@@ -70,7 +70,7 @@ export class WebConsole implements AsyncDisposable {
       AuditSearch: (search) =>
         searchAudit(parts.config.home.audit, search, (arn) => parts.kms.inventory.listAliases(arn)),
     };
-    this.#actions = listPageActions({ operator, views, events, pressed });
+    this.#actions = listPageActions({ operator, views, events, pressed, status: parts.status });
   }
 
   /** undefined while the console is closed */
@@ -100,6 +100,7 @@ export class WebConsole implements AsyncDisposable {
   /** Signs out all pages. */
   close(): Promise<void> {
     return this.#turns.run('', async () => {
+      this.#listening?.feed.sayClosed();
       await this.#stop();
       this.#stopOwnLoad();
       forgetConsole(this.#parts.config.home);

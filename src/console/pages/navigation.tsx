@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { GROUPS, PAGES, type PageEntry } from './pages.js';
-import { link } from './state/route.js';
+import { currentPage, link, params } from './state/route.js';
 
 /** The links to all pages. On a phone they are behind a button. */
 export function Navigation({ current }: { current: PageEntry }) {
@@ -19,13 +19,32 @@ export function Navigation({ current }: { current: PageEntry }) {
   );
 }
 
+/** The pages that show one cluster, and the parameter that names it. */
+const CLUSTER_PARAMETERS: Readonly<Record<string, string>> = {
+  cluster: 'id',
+  initialization: 'cluster',
+  users: 'cluster',
+  review: 'cluster',
+};
+
+/** The link to Initialization always offers a new cluster. */
+function linkKeepingCluster(path: string): string {
+  const [from, to] = [CLUSTER_PARAMETERS[currentPage.value], CLUSTER_PARAMETERS[path]];
+  const isKept = from && to && path !== 'initialization';
+  return link(path, isKept ? { [to]: params.value[from] } : {});
+}
+
 function Group({ name, current }: { name: string; current: PageEntry }) {
   const pages = PAGES.filter(({ group }) => group === name);
   return pages.length === 0 ? null : (
     <div role="group" aria-label={`Pages: ${name}`}>
       <p aria-hidden="true">{name}</p>
       {pages.map(({ path, title, icon }) => (
-        <a key={path} href={link(path)} aria-current={path === current.path ? 'page' : undefined}>
+        <a
+          key={path}
+          href={linkKeepingCluster(path)}
+          aria-current={path === current.path ? 'page' : undefined}
+        >
           <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">
             <path d={icon} />
           </svg>

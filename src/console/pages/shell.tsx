@@ -89,6 +89,11 @@ const SignIn = () => (
   <main class="sign-in">
     <Brand />
     <h1>Sign in from the command line</h1>
+    {connection.value === 'closed' && (
+      <Notice tone="off" role="alert">
+        The console was closed, and its address no longer works.
+      </Notice>
+    )}
     {ticketState.value === 'refused' && (
       <Notice tone="bad" role="alert">
         This address could not sign you in. It works only once, for a few minutes, and not for other

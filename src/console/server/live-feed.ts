@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import type { StateChange } from '../../protocol/console/frames.js';
+import { CLOSED_LINE, type StateChange } from '../../protocol/console/frames.js';
 import { replyWithError } from '../../operator/json-actions.js';
 import { LiveView, type LiveSources } from './live-view.js';
 
@@ -56,6 +56,11 @@ export class LiveFeed implements Disposable {
       this.#hurry = undefined;
       this.#tick();
     }, LIMITS.console_change_delay_ms);
+  }
+
+  /** Tells the pages that it is no use to reconnect. */
+  sayClosed(): void {
+    for (const page of this.#pages) page.write(`${CLOSED_LINE}\n`);
   }
 
   [Symbol.dispose](): void {

@@ -1,10 +1,16 @@
 import type { Events } from '../../audit/events.js';
-import { isKeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { CONSOLE_VIEWS, type ConsoleView, type ViewResults } from '../../protocol/console/api.js';
-import { OPERATOR_ACTIONS, type OperatorAction } from '../../protocol/keyspan/operator.js';
+import { SEQUENCES } from '../../protocol/console/sequences.js';
+import {
+  OPERATOR_ACTIONS,
+  type InstallationStatus,
+  type OperatorAction,
+} from '../../protocol/keyspan/operator.js';
 import type { Action, Params } from '../../protocol/action.js';
 import type { OperatorServer } from '../../operator/server.js';
 import { readParams } from '../../operator/json-actions.js';
+import { SEQUENCE_HANDLERS, type Page } from './sequences.js';
 import type { PageAction } from './server.js';
 
 export type ViewHandlers = {
@@ -18,6 +24,7 @@ interface PageActionParts {
   readonly operator: Pick<OperatorServer, 'perform'>;
   readonly views: ViewHandlers;
   readonly events: Pick<Events, 'consoleEvent'>;
+  readonly status: () => Promise<InstallationStatus>;
   /** called after the action of a button has succeeded */
   readonly pressed: (action: string) => void;
 }
@@ -36,6 +43,21 @@ export function listPageActions(parts: PageActionParts): Map<string, PageAction>
     const view = views[name as ConsoleView] as PageAction;
     const read = (params: unknown): unknown => readParams(name, declared.request, params);
     add(name, declared, async (params, peer) => await view(read(params), peer));
+  }
+  const openPage = (peer: string): Page => ({
+    call: async (name, params) => {
+      const action = actions.get(name);
+      if (!action) throw new KeyspanError('UnknownOperationException');
+      return (await action(params, peer)) as never;
+    },
+    listHsms: async (id) =>
+      (await parts.status()).clusters.find((one) => one.id === id)?.hsms ?? [],
+  });
+  for (const [name, run] of Object.entries(SEQUENCE_HANDLERS)) {
+    const { request }: Action = SEQUENCES[name as keyof typeof SEQUENCES];
+    actions.set(name, async (params, peer) => {
+      return await run(readParams(name, request, params) as never, openPage(peer));
+    });
   }
   return actions;
 }

@@ -10,6 +10,7 @@ import { APPLICATION_VIEWS } from './application-views.js';
 import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
 import type { KeyStoreSummary } from '../keyspan/key-stores.js';
 import { OBJECT_VIEWS } from './object-views.js';
+import type { SEQUENCES } from './sequences.js';
 import { USER_VIEWS } from './user-views.js';
 
 const cluster = text({ max: 64 });
@@ -115,11 +116,12 @@ export interface CertificateReport {
 }
 
 type OperatorActions = typeof OPERATOR_ACTIONS;
-type ConsoleActions = typeof CONSOLE_VIEWS & {
-  [
-    A in OperatorAction as OperatorActions[A] extends { console: string } ? A : never
-  ]: OperatorActions[A];
-};
+type ConsoleActions = typeof CONSOLE_VIEWS &
+  typeof SEQUENCES & {
+    [
+      A in OperatorAction as OperatorActions[A] extends { console: string } ? A : never
+    ]: OperatorActions[A];
+  };
 export type ConsoleAction = keyof ConsoleActions;
 export type ConsoleResults = Json<Results<ConsoleActions>>;
 export type ConsoleRequest<A extends ConsoleAction> = JsonParams<ConsoleActions[A]>;

@@ -100,3 +100,6 @@ export interface StateChange {
   readonly hsm: string;
   readonly state: HsmStatus['state'] | 'REMOVED';
 }
+
+/** The stream's last line after `keyspan console --close`, in place of a frame. */
+export const CLOSED_LINE = '"closed"';

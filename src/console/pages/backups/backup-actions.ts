@@ -1,8 +1,6 @@
 import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
-import { createHsm, requestCluster, waitForState } from '../../../protocol/setup/cluster-steps.js';
 import { defineAction, type Action } from '../state/actions.js';
-import { callCloudHsm, cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
-import { rewordError } from '../../../core/errors.js';
+import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
 import { sh } from '../../../core/text/shell-words.js';
 
 export const createBackup = (cluster: string): Action =>
@@ -19,18 +17,8 @@ export const deleteBackup = (backup: BackupStatus): Action => changeBackup(backu
 /** AWS's RestoreBackup only undoes a deletion. */
 export const undeleteBackup = (backup: BackupStatus): Action => changeBackup(backup, 'Restore');
 
-/** @returns an action whose result is the new cluster's id */
-export const createFromBackup = (backup: BackupStatus, hsms: number): Action<string> => ({
-  command: sh`keyspan cluster create --from-backup ${backup.id} --hsms ${hsms}`,
-  run: async () => {
-    const steps = stepsAt(backup);
-    const { id, zones } = await requestCluster(steps, { backup });
-    try {
-      await waitForState(steps, id, 'ACTIVE');
-      for (let at = 0; at < hsms; at += 1) await createHsm(steps, id, zones[at % zones.length]);
-    } catch (error) {
-      throw rewordError(error, (message) => `${id} was created, but then: ${message}`);
-    }
-    return id;
-  },
-});
+export const createFromBackup = ({ id }: BackupStatus, hsms: number) =>
+  defineAction(sh`keyspan cluster create --from-backup ${id} --hsms ${hsms}`, 'ClusterRestore', {
+    backup: id,
+    hsms,
+  });

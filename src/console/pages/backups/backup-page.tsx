@@ -80,7 +80,7 @@ function Restore({ backup }: { backup: BackupStatus }) {
       <ActionForm
         submit="Create a cluster from it"
         action={createFromBackup(backup, Number(hsms.value))}
-        onDone={(id) => (location.hash = link('cluster', { id }))}
+        onDone={({ id }) => (location.hash = link('cluster', { id }))}
       >
         <div class="toolbar">
           <Choice label="HSMs" choices={['1', '2', '3']} {...hsms} />

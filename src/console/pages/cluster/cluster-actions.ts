@@ -1,6 +1,5 @@
-import { deleteHsm, deleteWithHsms } from '../../../protocol/setup/cluster-steps.js';
-import { defineAction, type Action } from '../state/actions.js';
-import { cloudHsmCommand, stepsAt } from '../state/cloudhsm.js';
+import { defineAction, type Action, type Request } from '../state/actions.js';
+import { cloudHsmCommand } from '../state/cloudhsm.js';
 import type { Cluster } from '../state/live.js';
 import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
@@ -15,7 +14,7 @@ const HSM_CHANGES = {
   wipe: (id: string) => defineAction(sh`keyspan hsm wipe ${id}`, 'HsmWipe', { id }),
 };
 
-export const changeHsm = (verb: keyof typeof HSM_CHANGES, id: string): Action =>
+export const changeHsm = (verb: keyof typeof HSM_CHANGES, id: string): Request =>
   HSM_CHANGES[verb](id);
 
 export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string): Action {
@@ -28,17 +27,20 @@ export function addHsm({ id, isOwn }: Pick<Cluster, 'id' | 'isOwn'>, az?: string
 }
 
 /** Unlike `keyspan hsm remove`, DeleteHsm takes the backup that lets a cluster's last HSM go. */
-export const removeLastHsm = (cluster: Target, HsmId: string): Action => ({
-  command: cloudHsmCommand(cluster, sh`delete-hsm --cluster-id ${cluster.id} --hsm-id ${HsmId}`),
-  run: () => deleteHsm(stepsAt(cluster), cluster.id, { HsmId }),
-});
+export function removeLastHsm({ id, account, region }: Target, hsm: string): Action {
+  const words = sh`delete-hsm --cluster-id ${id} --hsm-id ${hsm}`;
+  const params = { account, region, cluster: id, hsm };
+  return defineAction(cloudHsmCommand(params, words), 'ClusterDelete', params);
+}
 
-export const deleteCluster = (cluster: Target): Action => ({
-  command: sh`keyspan cluster delete ${cluster.id} --yes`,
-  run: () => deleteWithHsms(stepsAt(cluster), cluster.id),
-});
+export const deleteCluster = ({ id, account, region }: Target): Action =>
+  defineAction(sh`keyspan cluster delete ${id} --yes`, 'ClusterDelete', {
+    account,
+    region,
+    cluster: id,
+  });
 
-export const startLoad = (key?: string): Action =>
+export const startLoad = (key?: string): Request =>
   defineAction(sh`keyspan load start` + formatOptions({ key }), 'LoadStart', { key });
 
 export const stopLoad = (): Action => defineAction('keyspan load stop', 'LoadStop', {});

@@ -31,11 +31,13 @@ export function CommandBar() {
           <code title={shown.command}>{shown.command}</code>
         ) : (
           <span class="muted">
-            A button that makes a change shows its command here. Press C on it to copy that.
+            A button that makes a change shows its command here. Press C to copy that.
           </span>
         )}
         <span role="status">{shown && PHASES[shown.phase]}</span>
-        {shown && <CopyButton text={shown.command} what="the command of the last button" />}
+        {shown && (
+          <CopyButton text={shown.command} what="the command of the last button" shortcut="c" />
+        )}
       </div>
     </footer>
   );

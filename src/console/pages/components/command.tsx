@@ -1,8 +1,8 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { reveal } from '../state/visible-text.js';
 
 /** Copies a text as the page shows it. */
-export async function copyText(original: string): Promise<void> {
+async function copyText(original: string): Promise<void> {
   const text = reveal(original);
   // the Clipboard API is missing on plain HTTP from another machine
   if (isSecureContext) return await navigator.clipboard.writeText(text);
@@ -14,16 +14,16 @@ export async function copyText(original: string): Promise<void> {
   document.execCommand('copy');
 }
 
-/** @param props.isNamed shows what it copies, which otherwise only screen readers are told */
-export function CopyButton({
-  text,
-  what,
-  isNamed,
-}: {
-  text: string;
-  what: string;
-  isNamed?: boolean;
-}) {
+interface CopyProps {
+  readonly text: string;
+  readonly what: string;
+  /** shows what it copies, which otherwise only screen readers are told */
+  readonly isNamed?: boolean;
+  /** a letter that presses it, unless a field has the focus */
+  readonly shortcut?: string;
+}
+
+export function CopyButton({ text, what, isNamed, shortcut }: CopyProps) {
   const [outcome, setOutcome] = useState<string>();
   useEffect(() => {
     if (outcome === undefined) return undefined;
@@ -35,6 +35,15 @@ export function CopyButton({
       () => setOutcome('Copied'),
       () => setOutcome('Not allowed'),
     );
+  useLayoutEffect(() => {
+    if (shortcut === undefined) return undefined;
+    const listen = ({ key, target, ctrlKey, metaKey, altKey }: KeyboardEvent): void => {
+      const isTyping = (target as Element).closest('input, textarea, select') !== null;
+      if (key.toLowerCase() === shortcut && !isTyping && !ctrlKey && !metaKey && !altKey) copy();
+    };
+    addEventListener('keydown', listen);
+    return () => removeEventListener('keydown', listen);
+  }, [shortcut, text]);
   return (
     <button type="button" class="quiet copy" aria-live="polite" onClick={copy}>
       {outcome ?? 'Copy'}

@@ -1,25 +1,84 @@
-import { useId, useState } from 'preact/hooks';
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { failure } from '../state/actions.js';
+import { forgetDraft, keepDraft, nameDraft, readDraft } from '../state/drafts.js';
 import { hasHiddenCharacters } from '../state/visible-text.js';
+import { formatError } from './layout.js';
 import { Mark } from './status.js';
 
-interface Bound {
+export interface Bound {
   readonly value: string;
   readonly onInput: (value: string) => void;
+  /** if present, any other value is kept as a draft, unless the field is a password's */
+  readonly initial?: string | undefined;
 }
 
-/** Returns the properties of a field whose value the component keeps. */
+/** Returns the properties of a field whose value survives a visit to another page. */
 export function useField(initial = ''): Bound {
   const [value, onInput] = useState(initial);
-  return { value, onInput };
+  return { value, onInput, initial };
 }
+
+/** Like `useField`, for a text that may be secret, or must be typed again each time. */
+export const useUnsavedField = (initial = ''): Bound => ({
+  ...useField(initial),
+  initial: undefined,
+});
 
 interface FieldProps extends Bound {
   readonly label: string;
   readonly placeholder?: string;
   readonly required?: boolean;
+  /** a sentence that says what is wrong with the value. The field's form is then not sent */
+  readonly problem?: string | false | undefined;
 }
 
 const NO_CORRECTIONS = { spellcheck: false, autocapitalize: 'off', autocomplete: 'off' } as const;
+
+/** Returns the properties that all controls have, and the error to show below one. */
+function useControl<E extends HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>({
+  label,
+  value,
+  onInput,
+  initial,
+  problem,
+}: FieldProps) {
+  const [id, errorId] = [useId(), useId()];
+  const ref = useRef<E>(null);
+  const draft = initial === undefined ? undefined : nameDraft(label, initial);
+  useLayoutEffect(() => {
+    const kept = draft && readDraft(draft);
+    if (kept !== undefined) onInput(kept);
+  }, [draft]);
+  const shown = useRef(value);
+  useLayoutEffect(() => {
+    if (draft === undefined || value === shown.current) return;
+    shown.current = value;
+    if (value === initial) forgetDraft(draft);
+    else keepDraft(draft, value);
+  }, [value]);
+  useLayoutEffect(() => ref.current?.setCustomValidity(problem || ''), [problem]);
+  const refusal = failure.value?.error.field === label ? failure.value.error : undefined;
+  const text = problem || (refusal && formatError(refusal));
+  const control = {
+    id,
+    ref,
+    value,
+    'aria-invalid': text ? true : undefined,
+    'aria-describedby': text ? errorId : undefined,
+    'data-draft': draft && encodeURIComponent(draft),
+    onInput: ({ currentTarget }: { currentTarget: E }) => {
+      if (refusal) failure.value = undefined;
+      onInput(currentTarget.value);
+    },
+  };
+  const error = text && (
+    <span id={errorId} role="alert">
+      <Mark tone="bad">{text}</Mark>
+    </span>
+  );
+  return { control, error };
+}
 
 /** A field must keep its value as it is, so the lines that hide something are repeated below it. */
 function HiddenCharacters({ value }: { value: string }) {
@@ -39,21 +98,20 @@ interface TextFieldProps extends FieldProps {
 }
 
 export function TextField(props: TextFieldProps) {
-  const { label, onInput, suggestions, isCompact, type = 'text', ...rest } = props;
-  const [id, listId] = [useId(), useId()];
-  const kind: object = { type, list: suggestions && listId };
+  const { label, placeholder, required, suggestions, isCompact, type = 'text' } = props;
+  const isPassword = type === 'password';
+  const initial = isPassword ? undefined : props.initial;
+  const { control, error } = useControl<HTMLInputElement>({ ...props, initial });
+  const [isShown, setShown] = useState(false);
+  const listId = useId();
+  const kind: object = { type: isShown ? 'text' : type, list: suggestions && listId };
+  const input = <input {...NO_CORRECTIONS} {...{ placeholder, required }} {...control} {...kind} />;
   return (
     <div class="field">
-      <label for={id} class={isCompact ? 'unseen' : undefined}>
+      <label for={control.id} class={isCompact ? 'unseen' : undefined}>
         {label}
       </label>
-      <input
-        id={id}
-        {...NO_CORRECTIONS}
-        {...rest}
-        {...kind}
-        onInput={(event) => onInput(event.currentTarget.value)}
-      />
+      {isPassword ? <Password {...{ label, isShown, setShown }}>{input}</Password> : input}
       {suggestions && (
         <datalist id={listId}>
           {suggestions.map((value) => (
@@ -65,23 +123,37 @@ export function TextField(props: TextFieldProps) {
           ))}
         </datalist>
       )}
-      {type !== 'password' && <HiddenCharacters value={props.value} />}
+      {error}
+      {(!isPassword || isShown) && <HiddenCharacters value={props.value} />}
     </div>
   );
 }
 
-export function TextArea({ label, onInput, ...rest }: FieldProps & { rows: number }) {
-  const id = useId();
+const Password = (props: {
+  label: string;
+  isShown: boolean;
+  setShown: (isShown: boolean) => void;
+  children: ComponentChildren;
+}) => (
+  <div class="password">
+    {props.children}
+    <button type="button" class="quiet" onClick={() => props.setShown(!props.isShown)}>
+      {props.isShown ? 'Hide' : 'Show'}
+      <span class="unseen"> {props.label}</span>
+    </button>
+  </div>
+);
+
+/** Its error comes first, because below a tall field it would be out of sight. */
+export function TextArea(props: FieldProps & { rows: number }) {
+  const { label, placeholder, required, rows } = props;
+  const { control, error } = useControl<HTMLTextAreaElement>(props);
   return (
     <div class="field">
-      <label for={id}>{label}</label>
-      <textarea
-        id={id}
-        {...NO_CORRECTIONS}
-        {...rest}
-        onInput={(event) => onInput(event.currentTarget.value)}
-      />
-      <HiddenCharacters value={rest.value} />
+      <label for={control.id}>{label}</label>
+      {error}
+      <textarea {...NO_CORRECTIONS} {...{ placeholder, required, rows }} {...control} />
+      <HiddenCharacters value={props.value} />
     </div>
   );
 }
@@ -91,21 +163,22 @@ export function Choice(
   props: FieldProps & { choices: readonly (string | readonly [string, string])[] },
 ) {
   const choices = props.choices.map((one) => (typeof one === 'string' ? [one, one] : one));
-  const id = useId();
+  // a draft may name what is no longer offered
+  const onInput = (value: string): void => {
+    if (choices.some(([offered]) => offered === value)) props.onInput(value);
+  };
+  const { control, error } = useControl<HTMLSelectElement>({ ...props, onInput });
   return (
     <div class="field">
-      <label for={id}>{props.label}</label>
-      <select
-        id={id}
-        value={props.value}
-        onChange={(event) => props.onInput(event.currentTarget.value)}
-      >
+      <label for={control.id}>{props.label}</label>
+      <select {...control}>
         {choices.map(([value, text]) => (
           <option key={value} value={value}>
             {text}
           </option>
         ))}
       </select>
+      {error}
     </div>
   );
 }

@@ -10,7 +10,9 @@ export const CurrentForm = createContext<FormPresence | undefined>(undefined);
 export function FormButtons({ children }: { children: Children }) {
   const isPresent = useSignal(true);
   const row = useRef<HTMLDivElement>(null);
-  const error = failure.value?.form === isPresent ? failure.value.error : undefined;
+  const own = failure.value?.form === isPresent ? failure.value.error : undefined;
+  // a field shows the errors that name it
+  const error = own?.field === undefined ? own : undefined;
   useLayoutEffect(() => () => void (isPresent.value = false), []);
   useLayoutEffect(() => {
     if (error) row.current?.scrollIntoView({ block: 'nearest' });

@@ -69,14 +69,15 @@ export const Notice = (props: { tone: Tone; role?: 'alert' | 'status'; children:
 );
 
 /** An AWS error keeps its name, which programs see too. Keyspan's own names are left out. */
-function formatError({ code, message }: ApiError): string {
-  const text = code === 'ValidationException' ? message.replace(/^[A-Z]\w+: /, '') : message;
+export function formatError({ code, message }: ApiError): string {
+  const given = message === '' || message === code ? 'The request was refused.' : message;
+  const text = code === 'ValidationException' ? given.replace(/^[A-Z]\w+: /, '') : given;
   const sentence = text.replace(
     /^(?:an?|no|the|there|this) /,
     (word) => word.charAt(0).toUpperCase() + word.slice(1),
   );
   const isInternal = /^(?:Keyspan|Hsm|Vault|Store|Validation|InternalFailure)/.test(code);
-  return isInternal && sentence ? sentence : `${sentence} (${code})`;
+  return isInternal ? sentence : `${sentence} (${code})`;
 }
 
 /** Shows nothing without an error. */

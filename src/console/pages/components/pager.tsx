@@ -50,6 +50,7 @@ export function Pager({
       </span>
       <button
         type="button"
+        data-repeatable
         aria-disabled={cursors.length === 0}
         onClick={() => setCursors(cursors.slice(0, -1))}
       >
@@ -57,6 +58,7 @@ export function Pager({
       </button>
       <button
         type="button"
+        data-repeatable
         aria-disabled={next === undefined}
         onClick={() =>
           next !== undefined && next !== paging.after && setCursors([...cursors, next])

@@ -1,6 +1,7 @@
 import { CA_OPTIONS } from '../../../protocol/setup/next-step.js';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
-import { defineAction, waitFor, type Action } from '../state/actions.js';
+import { waitFor } from '../../../protocol/setup/wait-for.js';
+import { defineAction, type Action } from '../state/actions.js';
 import type { Place } from '../state/callers.js';
 import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
 import { clusters, installation, type Cluster } from '../state/live.js';

@@ -97,7 +97,7 @@ function AllStores() {
               .filter(({ error }) => error === undefined)
               .flatMap((store) => store.troubles ?? diagnoseProxy(store) ?? [])}
           />
-          {isCreating && <CreateStore stores={data.stores} onDone={show} />}
+          {isCreating && <CreateStore stores={data.stores} onDone={({ id }) => show(id)} />}
           <List
             title="Custom key stores"
             noun="key store"

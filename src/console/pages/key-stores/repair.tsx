@@ -13,7 +13,7 @@ import { Choice, TextField, useField } from '../components/fields.js';
 import { Notice, Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
 import { nameCluster } from '../state/cluster-name.js';
-import { inOrder, type Action } from '../state/actions.js';
+import { inOrder, type Request } from '../state/actions.js';
 import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
@@ -31,7 +31,7 @@ import {
 const SUBMIT = 'Repair and reconnect';
 
 /** A failed store has to be disconnected before it can be changed or connected again. */
-const reconnect = (store: KeyStoreSummary, ...changes: Action[]): Action =>
+const reconnect = (store: KeyStoreSummary, ...changes: Request[]): Request =>
   inOrder(disconnectFully(store), ...changes, connect(store));
 
 export const Repair = ({ store, error }: { store: KeyStoreSummary; error: string }) => (

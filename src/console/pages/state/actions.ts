@@ -7,6 +7,7 @@ import type {
 import type { Exact } from '../../../protocol/schema.js';
 import { ApiError, call } from './api.js';
 import { refreshQueries } from './query.js';
+import { countNavigations } from './route.js';
 
 /** What a button does, and the shell command that does the same. */
 export interface Action<T = unknown> {
@@ -14,56 +15,47 @@ export interface Action<T = unknown> {
   readonly run: () => Promise<T>;
 }
 
+/** An action that the daemon runs by itself, so that `inOrder` can join it with others. */
+export interface Request<T = unknown> extends Action<T> {
+  readonly steps: readonly { readonly action: string; readonly params: unknown }[];
+}
+
 export const defineAction = <A extends ConsoleAction, P extends ConsoleRequest<A>>(
   command: string,
   action: A,
   params: Exact<P, ConsoleRequest<A>>,
-): Action<ConsoleResults[A]> => ({
+): Request<ConsoleResults[A]> => ({
   command,
+  steps: [{ action, params }],
   run: () => call<A, P>(action, params),
 });
 
-/** Runs actions one after another, and stops at the first that fails. */
-export const inOrder = (...actions: readonly Action[]): Action<void> => ({
-  command: actions.map(({ command }) => command).join(' &&\n'),
-  run: async () => {
-    for (const action of actions) await action.run();
-  },
-});
-
-/**
- * Makes a validation error name a form's field, and not the request's parameter.
- * @param fields by the parameter's path
- */
-export const nameFields =
-  (fields: Readonly<Record<string, string>>) =>
-  (error: ApiError): never => {
-    const [start = '', path = ''] = /^\w+: (\S+)/.exec(error.message) ?? [];
-    const field = error.code === 'ValidationException' && fields[path];
-    throw field ? new ApiError(error.code, field + error.message.slice(start.length)) : error;
-  };
-
-/** Long enough for AWS's slowest step, under `--time-scale 1`. */
-const PATIENCE_MS = 1_800_000;
-const POLL_MS = { first: 100, max: 5_000 };
-
-/**
- * Polls until `find` returns something.
- * @param what completes "waiting for"
- */
-export async function waitFor<T>(
-  what: string,
-  find: () => Promise<T | undefined | false>,
-): Promise<T> {
-  const start = performance.now();
-  for (let waited = 0; waited < PATIENCE_MS; waited = performance.now() - start) {
-    const found = await find();
-    if (found) return found;
-    const pause = Math.min(POLL_MS.first + waited / 4, POLL_MS.max);
-    await new Promise((resolve) => setTimeout(resolve, pause));
-  }
-  throw new ApiError('KeyspanDeadlineExceeded', `Gave up waiting for ${what}.`);
+/** Runs requests one after another, and stops at the first that fails. */
+export function inOrder(...requests: readonly Request[]): Request {
+  const commands = requests.map(({ command }) => command).filter(Boolean);
+  const steps = requests.flatMap((request) => request.steps);
+  return { ...defineAction(commands.join(' &&\n'), 'InOrder', { steps }), steps };
 }
+
+/** A field's label, and a sentence to show there in place of the daemon's message. */
+type Blame = readonly [label: string, sentence?: string];
+
+/**
+ * Shows an action's errors beside the fields that have caused them.
+ * @param fields by the error's code
+ */
+export const blameFields = <T>(
+  action: Action<T>,
+  fields: Readonly<Record<string, Blame>>,
+): Action<T> => ({
+  ...action,
+  run: () =>
+    action.run().catch((error: ApiError) => {
+      const { code, message } = error;
+      const [label, sentence = message] = fields[code] ?? [];
+      throw label === undefined ? error : new ApiError(code, sentence, label);
+    }),
+});
 
 /** The command of the button that was last pointed at, focused or pressed. */
 export const shownCommand = signal<{
@@ -95,15 +87,18 @@ export async function perform<T>(
   onDone?: (result: T) => void,
   form?: FormPresence,
 ): Promise<void> {
+  const navigations = countNavigations();
   failure.value = undefined;
   shownCommand.value = { command, phase: 'running' };
   try {
     const result = await run();
     shownCommand.value = { command, phase: 'done' };
-    onDone?.(result);
+    if (countNavigations() === navigations) onDone?.(result);
   } catch (error) {
     shownCommand.value = { command, phase: 'failed' };
-    failure.value = { error: error as ApiError, form };
+    const { code, message, field } = error as ApiError;
+    const hasLeft = countNavigations() !== navigations;
+    failure.value = { error: new ApiError(code, message, hasLeft ? undefined : field), form };
   }
   refreshQueries();
 }

@@ -1,21 +1,21 @@
-import { WORK_LIMITS } from '../../../core/limits/work.js';
 import type {
   ConsoleAction,
   ConsoleRequest,
   ConsoleResults,
 } from '../../../protocol/console/api.js';
 import type { Exact } from '../../../protocol/schema.js';
+import { PATIENCE_MS } from '../../../protocol/setup/wait-for.js';
 import { forgetSecret, secret } from './secret.js';
-
-/** Long enough for an RSA key, or for a new HSM to join a cluster with many keys. */
-const TIMEOUT_MS = WORK_LIMITS.work_answer_timeout_ms;
 
 export class ApiError extends Error {
   readonly code: string;
+  /** the label of the field beside which it is shown */
+  readonly field: string | undefined;
 
-  constructor(code: string, message: string) {
+  constructor(code: string, message: string, field?: string) {
     super(message);
     this.code = code;
+    this.field = field;
   }
 }
 
@@ -40,7 +40,7 @@ export async function call<A extends ConsoleAction, P extends ConsoleRequest<A>>
   action: A,
   params: Exact<P, ConsoleRequest<A>>,
 ): Promise<ConsoleResults[A]> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const signal = AbortSignal.timeout(PATIENCE_MS);
   const response = await request(action, { method: 'POST', body: JSON.stringify(params), signal });
   return (await response.json()) as ConsoleResults[A];
 }

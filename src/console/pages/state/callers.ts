@@ -1,5 +1,4 @@
 import { defineAction, type Action } from './actions.js';
-import { call } from './api.js';
 import { clusters, installation } from './live.js';
 import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
@@ -51,21 +50,6 @@ export const cloudhsmCli = ({ cluster, username, role }: HsmUser, words: string)
   const login = sh`CLOUDHSM_ROLE=${role} CLOUDHSM_PIN=${username}` + `:"$${variable}"`;
   return `${login} keyspan cloudhsm-cli ${words}${formatOptions({ 'cluster-id': cluster })}`;
 };
-
-/** Logs in for one piece of work, as a single command of `cloudhsm-cli` does. */
-export async function withLogin<T>(
-  user: HsmUser,
-  password: string,
-  work: (session: string) => Promise<T>,
-): Promise<T> {
-  const { session } = await call('UserLogin', { ...user, password });
-  try {
-    return await work(session);
-  } finally {
-    // if this fails, the login has already ended
-    await call('UserLogout', { session }).catch(() => undefined);
-  }
-}
 
 /** @returns why the console cannot log in to a cluster, if mutual TLS prevents it */
 export const explainMtls = (id: string): string | false =>

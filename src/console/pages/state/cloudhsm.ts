@@ -1,9 +1,5 @@
-import type { CloudHsmCluster } from '../../../protocol/aws/cloudhsm.js';
-import type { ClusterSteps } from '../../../protocol/setup/cluster-steps.js';
-import { defineAction, waitFor } from './actions.js';
-import { ApiError, call } from './api.js';
+import { defineAction } from './actions.js';
 import { callerAt, type Place } from './callers.js';
-import { frame } from './live.js';
 import { formatOptions } from '../../../core/text/shell-words.js';
 
 /** `keyspan aws` reaches this installation even if the AWS CLI ignores AWS_ENDPOINT_URL. */
@@ -19,20 +15,3 @@ export const callCloudHsm = (place: Place, command: string, action: string, para
     account: place.account,
     region: place.region,
   });
-
-/** What the sequences of `keyspan cluster create` and `delete` need, for a button to run them. */
-export function stepsAt({ account, region }: Place): ClusterSteps {
-  const cloudHsm = async <Result>(action: string, params: object): Promise<Result> =>
-    (await call('CloudHsmCall', { action, params, account, region })) as Result;
-  return {
-    cloudHsm,
-    refusal: (message) => new ApiError('KeyspanRefused', message),
-    waitFor,
-    describeCluster: async (id) => {
-      const params = { Filters: { clusterIds: [id] } };
-      const found = await cloudHsm<{ Clusters: CloudHsmCluster[] }>('DescribeClusters', params);
-      return found.Clusters.find(({ State }) => State !== 'DELETED');
-    },
-    listHsms: async (id) => frame.peek()?.clusters.find((one) => one.id === id)?.hsms ?? [],
-  };
-}

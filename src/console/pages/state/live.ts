@@ -1,7 +1,7 @@
 import { batch, computed, effect, signal, type ReadonlySignal } from '@preact/signals';
-import type { LiveFrame } from '../../../protocol/console/frames.js';
+import { CLOSED_LINE, type LiveFrame } from '../../../protocol/console/frames.js';
 import { request } from './api.js';
-import { secret } from './secret.js';
+import { forgetSecret, secret } from './secret.js';
 
 const RETRY_MS = 500;
 /** A connection without a frame for this long is given up, because the daemon may be frozen. */
@@ -10,7 +10,7 @@ export const HISTORY_MS = 60_000;
 
 /** The latest frame. A component that reads it is drawn again for every frame. */
 export const frame = signal<LiveFrame>();
-export const connection = signal<'connecting' | 'open' | 'lost'>('connecting');
+export const connection = signal<'connecting' | 'open' | 'lost' | 'closed'>('connecting');
 
 interface RateReading {
   readonly atMs: number;
@@ -80,8 +80,14 @@ async function readFrames(signedOut: AbortSignal): Promise<void> {
     const lines = (rest + read.value).split('\n');
     rest = lines.pop() ?? '';
     const newest = lines.at(-1);
+    if (newest === CLOSED_LINE) return signOut();
     if (newest !== undefined) accept(JSON.parse(newest) as LiveFrame);
   }
+}
+
+function signOut(): void {
+  connection.value = 'closed';
+  forgetSecret();
 }
 
 function accept(latest: LiveFrame): void {

@@ -21,12 +21,17 @@ export function setParams(changed: Params): void {
 }
 
 let hasNavigated = false;
+let navigations = 0;
+
+/** Grows whenever the user goes to another view. */
+export const countNavigations = (): number => navigations;
 
 export function followAddress(): void {
   readAddress();
   addEventListener('hashchange', () => {
     readAddress();
     hasNavigated = true;
+    navigations += 1;
     setTimeout(focusNewView);
   });
 }

@@ -18,6 +18,21 @@ export function takeSecretFromAddress(): void {
   redeemTicket(given).then(keepSecret, () => (ticketState.value = 'refused'));
 }
 
+/**
+ * A tab that is opened with Ctrl+click begins with an empty session storage, so it asks the others.
+ * The channel reaches only tabs with the same origin, which includes the port.
+ */
+export function shareSecretWithTabs(): void {
+  const tabs = new BroadcastChannel(NAME);
+  const send = (message: string | null): void => tabs.postMessage(message);
+  tabs.addEventListener('message', ({ data }: MessageEvent<string | null>) => {
+    const own = secret.peek();
+    if (data === null && own !== undefined) send(own);
+    if (data !== null && own === undefined) keepSecret(data);
+  });
+  if (secret.peek() === undefined && ticketState.peek() === undefined) send(null);
+}
+
 async function redeemTicket(ticket: string): Promise<string> {
   const headers = { authorization: `Bearer ${ticket}` };
   const response = await fetch('api/SignIn', { method: 'POST', headers });

@@ -1,7 +1,6 @@
 import type { CliUser } from '../../../protocol/hsm/session-results.js';
-import { nameFields, type Action } from '../state/actions.js';
-import { call } from '../state/api.js';
-import { cloudhsmCli, withLogin } from '../state/callers.js';
+import { blameFields, defineAction, type Action, type Request } from '../state/actions.js';
+import { cloudhsmCli } from '../state/callers.js';
 import { formatOptions } from '../../../core/text/shell-words.js';
 
 export interface Admin {
@@ -10,13 +9,30 @@ export interface Admin {
   readonly password: string;
 }
 
+export const ADMIN_PASSWORD = 'Password of the admin';
+
+/** Shows a failed login beside the field with that label. */
+export const blameAdminPassword = <T>(action: Action<T>): Action<T> =>
+  blameFields(action, {
+    HsmCredentialsRefused: [
+      ADMIN_PASSWORD,
+      "This is not the admin's password. Five wrong ones in a row lock the admin.",
+    ],
+    HsmUserLocked: [
+      ADMIN_PASSWORD,
+      'Wrong passwords have locked this admin, and only another admin can unlock it. Without ' +
+        'one, create a cluster from an earlier backup.',
+    ],
+  });
+
 function asAdmin(
-  { password, ...admin }: Admin,
+  admin: Admin,
   words: string,
-  work: (session: string) => Promise<unknown>,
-): Action {
-  const user = { ...admin, role: 'admin' } as const;
-  return { command: cloudhsmCli(user, words), run: () => withLogin(user, password, work) };
+  action: 'UserCreate' | 'UserChangePassword' | 'UserDelete',
+  params: object,
+): Request {
+  const command = cloudhsmCli({ ...admin, role: 'admin' }, words);
+  return defineAction(command, 'AsAdmin', { admin, action, params });
 }
 
 /** Creates a user or sets its password. */
@@ -24,17 +40,12 @@ export function changeUser(
   verb: 'create' | 'change-password',
   admin: Admin,
   { password, ...user }: CliUser & { readonly password: string },
-): Action {
+): Request {
   const variable = user.username === 'kmsuser' ? 'KMSUSER_PASSWORD' : 'PASSWORD';
   const action = verb === 'create' ? 'UserCreate' : 'UserChangePassword';
-  return asAdmin(admin, `user ${verb}${formatOptions(user)} --password "$${variable}"`, (session) =>
-    call(action, { session, ...user, password }).catch(
-      nameFields({ username: 'The name', password: 'The password' }),
-    ),
-  );
+  const words = `user ${verb}${formatOptions(user)} --password "$${variable}"`;
+  return asAdmin(admin, words, action, { ...user, password });
 }
 
-export const deleteUser = (admin: Admin, user: CliUser): Action =>
-  asAdmin(admin, `user delete${formatOptions({ ...user })}`, (session) =>
-    call('UserDelete', { session, ...user }),
-  );
+export const deleteUser = (admin: Admin, user: CliUser): Request =>
+  asAdmin(admin, `user delete${formatOptions({ ...user })}`, 'UserDelete', user);

@@ -2,13 +2,20 @@ import type { ComponentChildren } from 'preact';
 import type { CliUser } from '../../../protocol/hsm/session-results.js';
 import type { UserReport } from '../../../protocol/console/user-views.js';
 import { ActionForm } from '../components/action-button.js';
-import { Choice, TextField, useField } from '../components/fields.js';
+import { Choice, TextField, useField, useUnsavedField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
 import type { Action } from '../state/actions.js';
 import type { Cluster } from '../state/live.js';
 import { AdminHint } from './admin-hint.js';
-import { changeUser, deleteUser, type Admin } from './user-actions.js';
+import {
+  ADMIN_PASSWORD,
+  blameAdminPassword,
+  changeUser,
+  deleteUser,
+  type Admin,
+} from './user-actions.js';
+import { checkNewPassword, checkUserName } from './user-rules.js';
 
 export interface FormProps {
   readonly cluster: Cluster;
@@ -29,9 +36,17 @@ export function CreateUser({ existing, ...props }: FormProps & { existing?: CliU
         change={(admin) => changeUser('create', admin, { ...shown, password: password.value })}
         blocked={user.username === '' && 'Enter a name.'}
       >
-        {!existing && <TextField label="Name" required {...name} />}
+        {!existing && (
+          <TextField label="Name" required problem={checkUserName(user.username)} {...name} />
+        )}
         {!existing && <Choice label="Role" choices={['crypto-user', 'admin']} {...role} />}
-        <TextField label="Password" type="password" required {...password} />
+        <TextField
+          label="Password"
+          type="password"
+          required
+          problem={checkNewPassword(password.value)}
+          {...password}
+        />
       </AdminForm>
     </Panel>
   );
@@ -49,14 +64,20 @@ export function ChangePassword({ target, ...props }: FormProps & { target: CliUs
         }
         onDone={() => password.onInput('')}
       >
-        <TextField label="New password" type="password" required {...password} />
+        <TextField
+          label="New password"
+          type="password"
+          required
+          problem={checkNewPassword(password.value)}
+          {...password}
+        />
       </AdminForm>
     </Panel>
   );
 }
 
 export function DeleteUser({ target, ...props }: FormProps & { target: CliUser }) {
-  const name = useField();
+  const name = useUnsavedField();
   return (
     <Panel title="Deletion" aside="This cannot be undone">
       <AdminForm
@@ -88,7 +109,9 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
   return (
     <ActionForm
       {...form}
-      action={change({ cluster: cluster.id, username, password: password.value })}
+      action={blameAdminPassword(
+        change({ cluster: cluster.id, username, password: password.value }),
+      )}
       blocked={
         explainMtls(cluster.id) ||
         (approvals > 1 && `This needs ${approvals} approvals. Use cloudhsm-cli with --approval.`) ||
@@ -105,7 +128,7 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
             value={username}
           />
         )}
-        <TextField label="Password of the admin" type="password" required {...password} />
+        <TextField label={ADMIN_PASSWORD} type="password" required {...password} />
       </div>
       <AdminHint cluster={cluster.id} />
     </ActionForm>
