@@ -15,7 +15,7 @@ import { readPolicyFile } from '../files/policy-file.js';
 import { keyOption, regionOption } from '../shared-options.js';
 import { withHint } from '../../terminal/error-text.js';
 import { onePair, severalPairs } from '../../terminal/option-values.js';
-import { EXIT, print, printJson } from '../../terminal/output.js';
+import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { suggestAction } from './action-help.js';
 import { chooseRegion, type RegionOptions } from './key-region.js';
 
@@ -108,7 +108,9 @@ async function explainPolicy(options: ExplainOptions, command: Command): Promise
   );
   if (options.json) printJson(explanation);
   else print(formatExplanation(explanation));
-  const { denial } = explanation;
+  const { denial, stateRefusal, remarks = [] } = explanation;
+  for (const remark of remarks) note(printable(remark));
+  if (stateRefusal) note(`Whatever the policies say, KMS refuses it: ${printable(stateRefusal)}`);
   // scripts get this advice with --json
   if (denial && !options.json && process.stdout.isTTY)
     print(['', ...formatDenial(denial)].join('\n'));

@@ -111,6 +111,10 @@ export interface PolicyExplanation {
   readonly reason: string;
   /** only if it is denied */
   readonly denial?: DenialExplanation;
+  /** the error with which KMS would refuse the request for its key's state, even if allowed */
+  readonly stateRefusal?: string | undefined;
+  /** the likely mistakes in the question's `keyPolicy` */
+  readonly remarks?: readonly string[] | undefined;
   /** the KMS call behind an S3 action; the fields above cover both decisions */
   readonly kms?: PolicyExplanation;
   readonly policies: readonly {

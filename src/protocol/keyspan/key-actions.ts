@@ -153,6 +153,8 @@ export interface GrantSummary {
 }
 
 export interface KeyDetails extends KeySummary {
+  /** only while it is `Unavailable`: its state once its key store is connected */
+  readonly stateWhenAvailable?: string | undefined;
   readonly algorithms: readonly string[];
   /** JSON */
   readonly policy: string;

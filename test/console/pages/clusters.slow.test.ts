@@ -142,20 +142,32 @@ describe('initialization', () => {
       openssl x509 -new -subj /CN=HSM:short -force_pubkey hsm.pub -days 30 -out short.crt \
         -CA own.crt -CAkey own.key`);
     const read = (name: string): string => readFileSync(join(scene.folder, name), 'utf8');
+    await tab.page.getByText('Paste the two certificates').click();
     const marks = { 'customerCA.crt': 'Failed', 'short.crt': 'Advice' };
     for (const [file, mark] of Object.entries(marks)) {
-      await tab.page.getByText('Paste the two certificates').click();
       await tab.field('Cluster certificate').fill(read(file));
-      await tab.field('Trust anchor (customerCA.crt)').fill(read('own.crt'));
+      await tab.field("Trust anchor, your CA's certificate").fill(read('own.crt'));
       await tab.button('Use these certificates').click();
       await tab.sees(mark, step('Sign the CSR'));
       expect(await step('Sign the CSR').getByText('Passed').count()).toBe(0);
-      await tab.button('Use other certificates').click();
+      expect(await step('Sign the CSR').getAttribute('class')).toBe(
+        mark === 'Failed' ? null : 'is-done',
+      );
     }
+    await tab.button('Use other certificates').click();
+    await expect.poll(() => tab.field('Cluster certificate').inputValue()).toBe(read('short.crt'));
+    const [download] = await Promise.all([
+      tab.page.waitForEvent('download'),
+      tab.press('Download the CSR'),
+    ]);
+    expect(readFileSync(await download.path(), 'utf8')).toContain('BEGIN CERTIFICATE REQUEST');
     await tab.press('Sign the CSR');
     await tab.sees('Passed', step('Sign the CSR'));
     await tab.button('Initialize the cluster').click();
     await tab.page.getByLabel('Password for the admin').fill(PASSWORDS.ADMIN_PASSWORD);
+    await tab.field('The same password again').fill('mistyped-password');
+    await tab.sees('The passwords differ.');
+    await tab.field('The same password again').fill(PASSWORDS.ADMIN_PASSWORD);
     await tab.press('Activate the cluster');
     await link('add an HSM in a second zone').click();
     await tab.sees(`${cluster}, us-east-1, created by you`);
@@ -169,12 +181,17 @@ describe('initialization', () => {
     await tab.page.getByRole('link', { name: cluster }).first().click();
     await runCommandOf('Create the HSM');
     expect((await runCommandOf('Verify the certificates')).match(/: OK$/gm)).toHaveLength(2);
-    for (const title of ['Sign the CSR', 'Initialize the cluster']) {
+    const readCommand = async (title: string): Promise<string> => {
       await step(title).getByText('Command', { exact: true }).click();
-      await run((await step(title).locator('.command code').textContent()) ?? '');
-    }
+      return (await step(title).locator('.command code').textContent()) ?? '';
+    };
+    // the commands need no earlier file, and a second run keeps the CA's key
+    const sign = await readCommand('Sign the CSR');
+    await run(`rm ${cluster}_ClusterCsr.csr; ${sign}\ncp ${cluster}-ca.key first.key`);
+    await run(`${sign}\ncmp ${cluster}-ca.key first.key`);
+    await run(await readCommand('Initialize the cluster'));
     await run(
-      `openssl verify -x509_strict -CAfile customerCA.crt ${cluster}_CustomerHsmCertificate.crt`,
+      `openssl verify -x509_strict -CAfile ${cluster}-ca.crt ${cluster}_CustomerHsmCertificate.crt`,
     );
     await runCommandOf('Activate the cluster');
     await tab.sees('CN=operator', step('Sign the CSR'));

@@ -221,9 +221,32 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     await tab.press('Connect theirs');
     await tab.sees('FAILED', heading());
     expect(await tab.panel('Repair').textContent()).not.toContain('kmsuser');
+    // a wrong secret leaves the store disconnected, and the form in place
     await issue();
+    await fill({ 'Secret access key': 'w'.repeat(43) });
+    await tab.button('Repair and reconnect').click();
+    await tab.sees('DISCONNECTED', heading());
+    await tab.panel('Repair').getByRole('alert').waitFor();
+    const replaced = await issue();
     await tab.press('Repair and reconnect');
     await createKey('orders', { 'Id of the external key': 'orders' });
+
+    await tab.go('key-stores');
+    await follow('theirs');
+    await tab.button('New credential').click();
+    await issue();
+    await tab.expectAccessible();
+    await tab.press('Set the credential');
+    await scene.operate('XksCredentialDelete', { accessKeyId: replaced.accessKeyId });
+
+    await tab.press('Disconnect theirs');
+    await tab.go('keys?key=alias/orders');
+    await tab.press('Disable');
+    await tab.sees('The key will be Disabled when its key store is connected.');
+    await tab.press('Enable');
+    await tab.go('key-stores');
+    await tab.press('Connect theirs');
+    await tab.sees(/^CONNECTED$/, row('theirs'));
     expect(await scene.decrypt(await scene.encrypt('alias/orders'))).toBe('dear bob');
   });
 

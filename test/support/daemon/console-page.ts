@@ -124,7 +124,13 @@ export class ConsolePage {
       const outline = await element.evaluate(
         (one) => one.matches(':focus') && getComputedStyle(one).outlineStyle,
       );
-      if (outline) return expect(outline).toBe('solid');
+      if (!outline) continue;
+      // a button takes no key just after another was pressed
+      await this.page
+        .locator('[aria-disabled=true][data-looks-usable]')
+        .first()
+        .waitFor({ state: 'detached' });
+      return expect(outline).toBe('solid');
     }
     expect.unreachable(`Tab does not reach ${String(element)}`);
   }

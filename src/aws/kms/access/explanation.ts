@@ -2,11 +2,10 @@ import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import { formatDenial } from '../../../auth/policies/denial.js';
 import { explain, type Explanation } from '../../../auth/policies/explain.js';
-import { parsePolicy } from '../../../auth/policies/policy-document.js';
+import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { parsePrincipal } from '../../../auth/principal.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { withKind } from '../../../core/errors/detail.js';
-import { isKmsAction } from '../../../protocol/aws/kms.js';
 import type {
   PolicyExplanation,
   PolicyQuestion,
@@ -19,8 +18,10 @@ import {
   toAccessRequest,
   type KeyAuthorization,
 } from './authorize.js';
+import { KMS_PERMISSIONS, listRemarks, parseDraftPolicy } from './policy-remarks.js';
 import { findAction, simulatedChecks } from './simulation.js';
 import { getDeclaration } from '../action-table.js';
+import { findStateRefusal } from '../keys/key.js';
 import { describeAccountLimit, findKey, type FoundKey } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import type { ActionRules, KmsCaller, KmsContext } from '../requests/request.js';
@@ -41,20 +42,30 @@ export async function explainAccess(
   const caller = { ...asking, region: parseArn(given ?? '')?.region ?? asking.region };
   const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
   const simulated = await simulatedChecks(kms, { question, caller, found });
-  const checks = withKeyPolicy(simulated, question.keyPolicy);
+  const { keyPolicy: policy } = question;
+  const draft = policy === undefined ? undefined : { policy, document: parseDraftPolicy(policy) };
+  const checks = draft ? withKeyPolicy(simulated, draft) : simulated;
   const explanations = checks.map((one) => explainOne(one));
   const shown = explanations.find(({ allowed }) => !allowed) ?? explanations.at(-1);
   assert(shown, 'a request needs at least one permission');
-  return shown.allowed ? shown : { ...shown, denial: shown.denial ?? explainChecks(checks) };
+  const key = checks[0]?.access.key;
+  const owner = key && parsePrincipal(rootArn(key.account));
+  return {
+    ...shown,
+    ...(!shown.allowed && { denial: shown.denial ?? explainChecks(checks) }),
+    stateRefusal: key && findStateRefusal(key, getDeclaration(findAction(question.action))),
+    remarks: draft && owner && listRemarks(kms.identities, owner, draft.document),
+  };
 }
 
-function withKeyPolicy(checks: KeyAuthorization[], policy: string | undefined): KeyAuthorization[] {
-  if (policy === undefined) return checks;
-  const document = parsePolicy(policy, 'key');
+function withKeyPolicy(
+  checks: KeyAuthorization[],
+  draft: { policy: string; document: PolicyDocument },
+): KeyAuthorization[] {
   return checks.map(({ access, resource }) => ({
     access: {
       ...access,
-      key: access.key && { ...access.key, policy, document, principalIds: undefined },
+      key: access.key && { ...access.key, ...draft, principalIds: undefined },
     },
     resource,
   }));
@@ -86,13 +97,11 @@ const findScope = (permission: string): ActionRules['scope'] =>
 /** @throws ValidationException for permissions that policies alone do not decide */
 function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
   if (keyPolicy !== undefined && key === undefined) throw invalid('A key policy needs a key.');
-  const name = action.slice('kms:'.length);
-  const isKnown = isKmsAction(name) ? name !== 'ReEncrypt' : /^ReEncrypt(From|To)$/.test(name);
-  if (!isKnown) {
+  if (!KMS_PERMISSIONS.includes(action)) {
     const message = `Unknown permission ${action}.`;
     throw new KeyspanError('ValidationException', message, withKind('unknown-permission'));
   }
-  if (name === 'RetireGrant') {
+  if (action === 'kms:RetireGrant') {
     throw invalid('RetireGrant depends on the grant: no policy alone allows it.');
   }
   if ((findScope(action) === 'account') === (key === undefined)) return;

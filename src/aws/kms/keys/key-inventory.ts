@@ -225,6 +225,7 @@ export class KeyInventory {
           constraints: describeConstraints(constraints),
         })),
       hasMoreGrants: grants.length > max,
+      stateWhenAvailable: key.transition === 'Unavailable' ? key.state : undefined,
     };
   }
 

@@ -47,14 +47,21 @@ interface KeyInState {
   readonly transition?: KeyState | undefined;
 }
 
+/** @returns AWS's message, if the key's state does not allow such an action */
+export function findStateRefusal(key: KeyInState, { states }: ActionRules): string | undefined {
+  const refusal = REFUSALS[states][key.transition ?? key.state];
+  return refusal && `${key.arn} ${refusal}`;
+}
+
 /** @throws DisabledException, KMSInvalidStateException */
-export function requireState(key: KeyInState, { states }: ActionRules): void {
-  const state = key.transition ?? key.state;
-  const refusal = REFUSALS[states][state];
+export function requireState(key: KeyInState, rules: ActionRules): void {
+  const refusal = findStateRefusal(key, rules);
   if (refusal === undefined) return;
+  const { states } = rules;
+  const state = key.transition ?? key.state;
   const isDisabled = state === 'Disabled' && states !== 'cancel';
   const code = isDisabled ? 'DisabledException' : 'KMSInvalidStateException';
-  throw new KeyspanError(code, `${key.arn} ${refusal}`, {
+  throw new KeyspanError(code, refusal, {
     detail: describeRefusal(key.arn, state, states),
   });
 }

@@ -1,7 +1,7 @@
-import { useState } from 'preact/hooks';
 import { Command } from '../components/command.js';
 import { TextArea, TextField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
+import { useEdit } from '../components/edit.js';
 import { indentPolicy } from '../state/format.js';
 import { installation } from '../state/live.js';
 import { usePrincipals } from '../state/principals.js';
@@ -16,16 +16,13 @@ export function AccessPage() {
   const saved = useQuery('PolicyExplain', question);
   // for an S3 action, the key is the one that S3 would use
   const keyName = question?.action.startsWith('s3:') ? saved.data?.kms?.resource : question?.key;
-  const { data: key } = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName });
-  const [edit, setEdit] = useState<{ readonly arn: string; readonly text: string }>();
-  const policy = key ? indentPolicy(key.policy) : '';
-  const draft = edit && edit.arn === key?.arn && edit.text !== policy ? edit.text : undefined;
-  const drafted = useQuery(
+  const shown = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName });
+  const key = shown.isOutdated ? undefined : shown.data;
+  const edit = useEdit(`policy of ${key?.arn}`, key ? indentPolicy(key.policy) : '');
+  const edited = useQuery(
     'PolicyExplain',
-    question && draft !== undefined ? { ...question, keyPolicy: draft } : undefined,
+    question && key && { ...question, keyPolicy: edit.value },
   );
-  const setDraft = (text: string | undefined): void =>
-    setEdit(key && text !== undefined ? { arn: key.arn, text } : undefined);
   return (
     <Page
       title="Access"
@@ -47,13 +44,15 @@ export function AccessPage() {
       {saved.data && (
         <div class="columns">
           <Decision
-            saved={saved.data}
-            drafted={drafted.data}
-            onAdd={key && ((statement) => setDraft(addStatement(draft ?? policy, statement)))}
+            saved={saved}
+            drafted={edit.isEdited ? edited : undefined}
+            onAdd={
+              key?.manager === 'CUSTOMER'
+                ? (statement) => edit.onInput(addStatement(edit.value, statement))
+                : undefined
+            }
           />
-          {key && (
-            <PolicyEditor details={key} draft={draft} error={drafted.error} onChange={setDraft} />
-          )}
+          {key && <PolicyEditor details={key} edit={edit} checked={edited} />}
         </div>
       )}
     </Page>

@@ -1,3 +1,4 @@
+import { lastPart, parseArn } from '../../../core/arn.js';
 import { adviseOnCondition } from '../../../protocol/aws/condition-advice.js';
 import { omitAliasCondition, warnOfKeyId } from '../../../protocol/aws/key-id-advice.js';
 import type {
@@ -9,6 +10,8 @@ import type {
 import { CopyButton } from '../components/command.js';
 import { CodeBlock, Notice, Panel } from '../components/layout.js';
 import { Mark, Shape } from '../components/status.js';
+import { usePrincipals } from '../state/principals.js';
+import type { Query } from '../state/query.js';
 
 const POLICY_NAMES: Readonly<Record<string, string>> = {
   'identity-based policy': 'IAM policy',
@@ -17,26 +20,36 @@ const POLICY_NAMES: Readonly<Record<string, string>> = {
 };
 
 interface DecisionProps {
-  readonly saved: PolicyExplanation;
+  readonly saved: Query<PolicyExplanation>;
   /** the decision under the edited policy, if there is one */
-  readonly drafted: PolicyExplanation | undefined;
+  readonly drafted: Query<PolicyExplanation> | undefined;
   /** adds a statement to the key policy in the editor */
   readonly onAdd: ((statement: object) => void) | undefined;
 }
 
 export function Decision({ saved, drafted, onAdd }: DecisionProps) {
-  const explanation = drafted ?? saved;
+  const { data: explanation, isOutdated } = drafted ?? saved;
+  if (!explanation || isOutdated) return <NoDecision isPending={isOutdated ?? false} />;
   const { allowed, reason, denial, principal, kms } = explanation;
+  const stateRefusal = explanation.stateRefusal ?? kms?.stateRefusal;
   const verdict = allowed ? 'Allowed' : 'Denied';
+  const decided = drafted ? `${verdict} with your edit` : verdict;
   return (
     <Panel
       title="Decision"
-      aside={drafted && `Under the saved policy: ${saved.allowed ? 'allowed' : 'denied'}`}
+      aside={drafted && `Under the saved policy: ${saved.data?.allowed ? 'allowed' : 'denied'}`}
     >
-      <Notice tone={allowed ? 'yes' : 'bad'} role="status">
-        <strong class="verdict">{drafted ? `${verdict} with your edit` : verdict}</strong>
-        <p>{denial?.reason ?? reason}</p>
-      </Notice>
+      {allowed && stateRefusal ? (
+        <Notice tone="warn" role="status">
+          <strong class="verdict">{decided}, but refused for the key's state</strong>
+          <p>{stateRefusal}</p>
+        </Notice>
+      ) : (
+        <Notice tone={allowed ? 'yes' : 'bad'} role="status">
+          <strong class="verdict">{decided}</strong>
+          <p>{denial?.reason ?? reason}</p>
+        </Notice>
+      )}
       <Policies explanation={explanation} />
       {kms && (
         <>
@@ -52,6 +65,24 @@ export function Decision({ saved, drafted, onAdd }: DecisionProps) {
       ))}
     </Panel>
   );
+}
+
+const NoDecision = ({ isPending }: { isPending: boolean }) => (
+  <Panel title="Decision">
+    <Notice tone={isPending ? 'busy' : 'off'} role="status">
+      {isPending ? 'Deciding' : 'There is no decision until your edit is a valid policy.'}
+    </Notice>
+  </Panel>
+);
+
+/** Each session of a role has another ARN, so a policy must name the role. */
+function useLastingArn(principal: string): string {
+  const { partition, account, resource = '' } = parseArn(principal) ?? {};
+  const [kind, role] = resource.split('/');
+  const known = usePrincipals(account);
+  if (kind !== 'assumed-role') return principal;
+  const start = `arn:${partition}:iam::${account}:role/`;
+  return known.find((arn) => arn.startsWith(start) && lastPart(arn) === role) ?? start + role;
 }
 
 function Policies({ explanation: { action, policies } }: { explanation: PolicyExplanation }) {
@@ -115,7 +146,8 @@ function Fix({
   principal,
   onAdd,
 }: { fix: PolicyFix; principal: string } & Pick<DecisionProps, 'onAdd'>) {
-  const { Effect, Principal = { AWS: principal }, Action } = fix.statement;
+  const AWS = useLastingArn(principal);
+  const { Effect, Principal = { AWS }, Action } = fix.statement;
   const Condition = omitAliasCondition(fix.statement.Condition);
   const text = JSON.stringify(fix.statement, null, 2);
   // within one account, a key policy can allow whatever an IAM policy can

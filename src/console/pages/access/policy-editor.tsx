@@ -1,12 +1,16 @@
+import { capitalize } from '../../../core/text/capitalize.js';
+import type { PolicyExplanation } from '../../../protocol/aws/policy-explanation.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
+import { EditConflict, unlessChanged, type Edit } from '../components/edit.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
-import { ErrorNotice, Panel } from '../components/layout.js';
-import type { ApiError } from '../state/api.js';
+import { CodeBlock, formatError, Notice, Panel } from '../components/layout.js';
+import { call } from '../state/api.js';
 import { callerAt, kmsAction } from '../state/callers.js';
 import { indentPolicy } from '../state/format.js';
 import { usePrincipals } from '../state/principals.js';
+import type { Query } from '../state/query.js';
 
 /** Text that is not a JSON object stays as it is, and the editor shows what is wrong with it. */
 export function addStatement(policy: string, statement: object): string {
@@ -24,48 +28,61 @@ export function addStatement(policy: string, statement: object): string {
 
 interface EditorProps {
   readonly details: KeyDetails;
-  /** undefined while the text is that of the saved policy */
-  readonly draft: string | undefined;
-  /** why the draft is not a valid policy */
-  readonly error: ApiError | undefined;
-  readonly onChange: (draft: string | undefined) => void;
+  readonly edit: Edit;
+  /** the explanation under the text of the editor */
+  readonly checked: Query<PolicyExplanation>;
 }
 
-export function PolicyEditor({ details: key, draft, error, onChange }: EditorProps) {
+export function PolicyEditor({ details: key, edit, checked }: EditorProps) {
   const as = useField();
-  const text = draft ?? indentPolicy(key.policy);
-  const change = { KeyId: key.id, PolicyName: 'default', Policy: text };
-  const unchanged = draft === undefined && 'The policy has not been edited.';
+  const principals = usePrincipals(key.account);
+  if (key.manager === 'AWS') {
+    return (
+      <Panel title="Key policy" aside="AWS manages it">
+        <CodeBlock label="Key policy" text={edit.value} />
+      </Panel>
+    );
+  }
+  const change = { KeyId: key.id, PolicyName: 'default', Policy: edit.value };
+  const read = async () => indentPolicy((await call('KeyShow', { key: key.arn })).policy);
+  const save = unlessChanged(
+    edit,
+    read,
+    kmsAction('PutKeyPolicy', change, callerAt(key, as.value)),
+  );
+  // the last error stays until the next is known, or the text would jump with each keystroke
+  const problem = checked.error && formatError(checked.error);
   return (
-    <Panel title="Key policy" aside={draft === undefined ? 'Saved' : 'Edited, and not saved'}>
+    <Panel title="Key policy" aside={edit.isEdited ? 'Edited, and not saved' : 'Saved'}>
+      <EditConflict edit={edit} noun="policy" />
       <TextArea
         label="Edit it, and the decision follows before you save"
         rows={30}
-        value={text}
-        onInput={onChange}
+        value={edit.value}
+        onInput={edit.onInput}
+        problem={problem}
       />
-      <ErrorNotice error={error} />
+      {checked.data?.remarks?.map((remark) => (
+        <Notice key={remark} tone="warn">
+          {capitalize(remark)}
+        </Notice>
+      ))}
       <div class="toolbar">
         <TextField
           label="Save as"
           placeholder="the account's root"
-          suggestions={usePrincipals(key.account)}
+          suggestions={principals}
           {...as}
         />
       </div>
       <FormButtons>
-        <button
-          type="button"
-          aria-disabled={draft === undefined}
-          onClick={() => onChange(undefined)}
-        >
+        <button type="button" aria-disabled={!edit.isEdited} onClick={edit.discard}>
           Discard
         </button>
         <ActionButton
           class="primary"
-          action={kmsAction('PutKeyPolicy', change, callerAt(key, as.value))}
-          blocked={unchanged}
-          onDone={() => onChange(undefined)}
+          action={save}
+          blocked={(!edit.isEdited && 'The policy has not been edited.') || problem}
         >
           Save the policy
         </ActionButton>

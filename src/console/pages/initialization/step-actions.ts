@@ -1,7 +1,9 @@
+import type { CloudHsmCluster } from '../../../protocol/aws/cloudhsm.js';
 import { CA_OPTIONS } from '../../../protocol/setup/next-step.js';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import { waitFor } from '../../../protocol/setup/wait-for.js';
 import { defineAction, type Action } from '../state/actions.js';
+import { ApiError } from '../state/api.js';
 import type { Place } from '../state/callers.js';
 import { callCloudHsm, cloudHsmCommand } from '../state/cloudhsm.js';
 import { clusters, installation, type Cluster } from '../state/live.js';
@@ -67,20 +69,37 @@ export function verifyIdentity(cluster: Target) {
 export const signCsr = ({ id }: Target) =>
   defineAction(sh`keyspan cert sign --cluster ${id}`, 'SignClusterCsr', { cluster: id });
 
-export const signWithOwnCa = ({ id }: Target): string =>
-  [
-    'openssl req -x509 -newkey rsa:2048 -nodes -keyout customerCA.key \\',
+/** The CA's files are named after the cluster, and a second run keeps them. */
+export function signWithOwnCa(cluster: Target): string {
+  const { id } = cluster;
+  return [
+    download(cluster, 'ClusterCsr', 'csr'),
+    `test -e ${id}-ca.key || openssl req -x509 -newkey rsa:2048 -nodes -keyout ${id}-ca.key \\`,
     `  ${CA_OPTIONS} \\`,
-    '  -subj /CN=operator -days 3652 -out customerCA.crt',
-    `openssl x509 -req -days 3652 -in ${id}_ClusterCsr.csr -CA customerCA.crt \\`,
-    `  -CAkey customerCA.key -CAcreateserial -out ${id}_CustomerHsmCertificate.crt`,
+    `  -subj /CN=operator -days 3652 -out ${id}-ca.crt`,
+    `openssl x509 -req -days 3652 -in ${id}_ClusterCsr.csr -CA ${id}-ca.crt \\`,
+    `  -CAkey ${id}-ca.key -CAcreateserial -out ${id}_CustomerHsmCertificate.crt`,
   ].join('\n');
+}
+
+/** Its result is the CSR. */
+export function fetchCsr(cluster: Target): Action<string> {
+  const params = { Filters: { clusterIds: [cluster.id] } };
+  const command = download(cluster, 'ClusterCsr', 'csr');
+  const { run } = callCloudHsm(cluster, command, 'DescribeClusters', params);
+  const read = async (): Promise<string> => {
+    const { Clusters } = (await run()) as { Clusters: CloudHsmCluster[] };
+    const csr = Clusters[0]?.Certificates?.ClusterCsr;
+    if (csr) return csr;
+    throw new ApiError('KeyspanRefused', `${cluster.id} no longer has a CSR.`);
+  };
+  return { command, run: read };
+}
 
 export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: SignedCsr): Action {
   const { id } = cluster;
   const files =
-    `--signed-cert file://${id}_CustomerHsmCertificate.crt ` +
-    '--trust-anchor file://customerCA.crt';
+    `--signed-cert file://${id}_CustomerHsmCertificate.crt ` + `--trust-anchor file://${id}-ca.crt`;
   const params = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
   return callAws(
     cluster,

@@ -1,11 +1,13 @@
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport } from '../../../protocol/console/api.js';
-import { ActionForm } from '../components/action-button.js';
+import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Command } from '../components/command.js';
 import { Choice, TextArea, TextField, useField } from '../components/fields.js';
 import type { Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
 import { link } from '../state/route.js';
+import { checkNewPassword } from '../users/user-rules.js';
 import * as actions from './step-actions.js';
 
 export function CreateClusterForm() {
@@ -46,6 +48,12 @@ export const VerifyForm = (props: {
   />
 );
 
+function saveFile(name: string, text: string): void {
+  const href = URL.createObjectURL(new Blob([text], { type: 'application/pkcs10' }));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  URL.revokeObjectURL(href);
+}
+
 export function SignForm({
   cluster,
   onDone,
@@ -54,6 +62,11 @@ export function SignForm({
   onDone: (claim: SignedCsr) => void;
 }) {
   const [signedCert, trustAnchor] = [useField(), useField()];
+  const [isOpen, setOpen] = useState(false);
+  const hasText = signedCert.value !== '' || trustAnchor.value !== '';
+  useLayoutEffect(() => {
+    if (hasText) setOpen(true);
+  }, [hasText]);
   const submit = (event: Event): void => {
     event.preventDefault();
     onDone({ signedCert: signedCert.value, trustAnchor: trustAnchor.value });
@@ -62,12 +75,25 @@ export function SignForm({
     <>
       <p>For AWS, you sign it with a CA of your own:</p>
       <Command text={actions.signWithOwnCa(cluster)} />
-      <details>
+      <div>
+        <ActionButton
+          action={actions.fetchCsr(cluster)}
+          onDone={(csr) => saveFile(`${cluster.id}_ClusterCsr.csr`, csr)}
+        >
+          Download the CSR
+        </ActionButton>
+      </div>
+      <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary>Paste the two certificates that these commands made</summary>
         <form class="stack" onSubmit={submit}>
           <div class="fields">
             <TextArea label="Cluster certificate" required rows={5} {...signedCert} />
-            <TextArea label="Trust anchor (customerCA.crt)" required rows={5} {...trustAnchor} />
+            <TextArea
+              label="Trust anchor, your CA's certificate"
+              required
+              rows={5}
+              {...trustAnchor}
+            />
           </div>
           <div>
             <button type="submit">Use these certificates</button>
@@ -99,18 +125,27 @@ export const InitializeForm = (props: {
 );
 
 export function ActivateForm({ cluster }: { cluster: Cluster }) {
-  const password = useField();
+  const [password, repeated] = [useField(), useField()];
+  const differs = repeated.value !== '' && repeated.value !== password.value;
   return (
     <ActionForm
       submit="Activate the cluster"
       action={actions.activateCluster(cluster, password.value)}
     >
-      <div class="toolbar">
+      <div class="fields">
         <TextField
           label="Password for the admin, 8 to 32 characters"
           type="password"
           required
+          problem={checkNewPassword(password.value)}
           {...password}
+        />
+        <TextField
+          label="The same password again"
+          type="password"
+          required
+          problem={differs && 'The passwords differ.'}
+          {...repeated}
         />
       </div>
     </ActionForm>

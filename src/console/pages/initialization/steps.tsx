@@ -4,8 +4,9 @@ import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js'
 import type { CertificateReport } from '../../../protocol/console/api.js';
 import { judgeCluster } from '../components/cluster-state.js';
 import { Command } from '../components/command.js';
-import { Notice } from '../components/layout.js';
+import { ErrorNotice, Notice } from '../components/layout.js';
 import { Shape } from '../components/status.js';
+import { clearCommandBar, failure } from '../state/actions.js';
 import type { Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
@@ -55,20 +56,29 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
   const [identity, setIdentity] = useState<CertificateReport>();
   const [claim, setClaim] = useState<SignedCsr>();
   const isVerified = identity?.checks.every(({ passed }) => passed) ?? false;
-  const done = countDone(cluster, { isVerified, isSigned: claim !== undefined });
-  const isInspectable = cluster && (done > 4 || claim);
-  const signed = useQuery(
+  const isInitialized = countDone(cluster, { isVerified, isSigned: true }) > 4;
+  const inspection = useQuery(
     'InspectClaim',
-    isInspectable ? { cluster: cluster.id, claim: done > 4 ? undefined : claim } : undefined,
-  ).data;
+    cluster && (isInitialized || claim)
+      ? { cluster: cluster.id, claim: isInitialized ? undefined : claim }
+      : undefined,
+  );
+  const { data: signed, error } = inspection.isOutdated ? ({} as typeof inspection) : inspection;
+  const isSigned = signed?.checks.every(({ passed, isAdvice }) => passed || isAdvice) ?? false;
+  const done = countDone(cluster, { isVerified, isSigned });
+  const changeClaim = (changed: SignedCsr | undefined): void => {
+    // an error there is about the former certificates
+    if (failure.peek()) clearCommandBar();
+    setClaim(changed);
+  };
   const forms = cluster
     ? [
         null,
         <CreateHsmForm cluster={cluster} />,
         <VerifyForm cluster={cluster} onDone={setIdentity} />,
-        <SignForm cluster={cluster} onDone={setClaim} />,
+        <SignForm cluster={cluster} onDone={changeClaim} />,
         claim && (
-          <InitializeForm cluster={cluster} claim={claim} onBack={() => setClaim(undefined)} />
+          <InitializeForm cluster={cluster} claim={claim} onBack={() => changeClaim(undefined)} />
         ),
         <ActivateForm cluster={cluster} />,
       ]
@@ -87,6 +97,7 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
         {STEPS.map(([title, purpose], at) => (
           <Step key={title} number={at + 1} done={done} title={title} purpose={purpose}>
             {reports[at] && <Certificates report={reports[at]} />}
+            {at === 3 && <ErrorNotice error={error} />}
             {at === done ? (
               waiting || forms[at]
             ) : (

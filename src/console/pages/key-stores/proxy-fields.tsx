@@ -8,20 +8,44 @@ import type { Proxy } from './store-actions.js';
 /** A real file has about 200 bytes. */
 const FILE_MAX_BYTES = 65_536;
 
+/** What KMS accepts, as each field says it. */
+const RULES: Readonly<Record<keyof Proxy, readonly [RegExp, string]>> = {
+  endpoint: [
+    /^https:\/\/[a-zA-Z0-9.-]+(:\d{1,5})?$/,
+    'Write https:// and a host name, with a port if you need one, and no slash after it.',
+  ],
+  path: [
+    /^(\/[\w/-]+)?\/kms\/xks\/v\d{1,2}$/,
+    'A path begins with / and ends in /kms/xks/v1. It has only letters, digits, /, _ and -.',
+  ],
+  accessKeyId: [/^[A-Z2-7]{20,30}$/, 'An id has 20 to 30 characters: A to Z, and 2 to 7.'],
+  secret: [
+    /^[a-zA-Z0-9/+=]{43,64}$/,
+    'A secret has 43 to 64 characters: letters, digits, /, + and =, but no spaces.',
+  ],
+};
+
 /** Splits a proxy's URL as KMS wants it. A URL without an endpoint is only a path. */
 function splitProxyUrl(url: string): Pick<Proxy, 'endpoint' | 'path'> {
   const [, endpoint = '', path = ''] = /^(\w+:\/\/[^/]*)?(.*)$/s.exec(url) ?? [];
   return { endpoint, path };
 }
 
+interface ProxyFieldOptions {
+  readonly needsCredential: boolean;
+  /** a field that precedes them */
+  readonly first?: ComponentChildren;
+  /** whether the endpoint cannot be changed, as while the store is connected */
+  readonly isFixed?: boolean;
+}
+
 /**
  * The fields that describe an XKS proxy, and what has been entered.
  * @param url the initial endpoint and path
- * @param options.first a field that precedes them
  */
 export function useProxyFields(
   url: string,
-  { needsCredential, first }: { needsCredential: boolean; first?: ComponentChildren },
+  { needsCredential, first, isFixed }: ProxyFieldOptions,
 ): { proxy: Proxy; fields: ComponentChildren } {
   const initial = splitProxyUrl(url);
   const [endpoint, path] = [useField(initial.endpoint), useField(initial.path)];
@@ -33,26 +57,49 @@ export function useProxyFields(
   };
   const required = needsCredential || accessKeyId.value !== '' || secret.value !== '';
   const credential = { required, ...(!required && { placeholder: 'unchanged' }) };
-  const fields = (
-    <>
-      <div class="fields">
-        {first}
-        <TextField label="Proxy endpoint" placeholder="https://HOST" required {...endpoint} />
-        <CredentialFile onRead={fill} />
-      </div>
-      <div class="fields">
-        <TextField label="URI path" required {...path} />
-        <TextField label="Access key id" {...credential} {...accessKeyId} />
-        <TextField label="Secret access key" type="password" {...credential} {...secret} />
-      </div>
-    </>
-  );
   const proxy = {
-    endpoint: endpoint.value.trim(),
+    endpoint: isFixed ? initial.endpoint : endpoint.value.trim(),
     path: path.value.trim(),
     accessKeyId: accessKeyId.value.trim(),
     secret: secret.value,
   };
+  const check = (name: keyof Proxy) => {
+    const [pattern, sentence] = RULES[name];
+    return { problem: proxy[name] !== '' && !pattern.test(proxy[name]) && sentence };
+  };
+  const fields = (
+    <>
+      <div class="fields">
+        {first}
+        {!isFixed && (
+          <TextField
+            label="Proxy endpoint"
+            placeholder="https://HOST"
+            required
+            {...check('endpoint')}
+            {...endpoint}
+          />
+        )}
+        <CredentialFile onRead={fill} />
+      </div>
+      <div class="fields">
+        <TextField label="URI path" required {...check('path')} {...path} />
+        <TextField
+          label="Access key id"
+          {...credential}
+          {...check('accessKeyId')}
+          {...accessKeyId}
+        />
+        <TextField
+          label="Secret access key"
+          type="password"
+          {...credential}
+          {...check('secret')}
+          {...secret}
+        />
+      </div>
+    </>
+  );
   return { proxy, fields };
 }
 

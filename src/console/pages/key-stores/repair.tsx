@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks';
 import {
   findCause,
   findKmsUserChange,
@@ -17,6 +18,8 @@ import { inOrder, type Request } from '../state/actions.js';
 import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
+import { ADMIN_PASSWORD, blameAdminPassword } from '../users/user-actions.js';
+import { checkNewPassword } from '../users/user-rules.js';
 import { useProxyFields } from './proxy-fields.js';
 import {
   changeKmsUser,
@@ -34,14 +37,22 @@ const SUBMIT = 'Repair and reconnect';
 const reconnect = (store: KeyStoreSummary, ...changes: Request[]): Request =>
   inOrder(disconnectFully(store), ...changes, connect(store));
 
-export const Repair = ({ store, error }: { store: KeyStoreSummary; error: string }) => (
-  <Panel title="Repair">
-    <Notice tone="bad">
-      <strong>{error}</strong> {findRepair(store)?.text}
-    </Notice>
-    <RepairForm store={store} error={findCause(store) ?? error} />
-  </Panel>
-);
+/** A repair begins by disconnecting the store, which forgets its error. So this remembers it. */
+export function Repair({ store }: { store: KeyStoreSummary }) {
+  const last = useRef<KeyStoreSummary | undefined>(undefined);
+  if (store.error) last.current = store;
+  if (store.state === 'CONNECTED') last.current = undefined;
+  const failed = last.current;
+  if (!failed?.error) return null;
+  return (
+    <Panel title="Repair" aside={!store.error && 'The last connection failed'}>
+      <Notice tone="bad">
+        <strong>{failed.error}</strong> {findRepair(failed)?.text}
+      </Notice>
+      <RepairForm key={failed.error} store={store} error={findCause(failed) ?? failed.error} />
+    </Panel>
+  );
+}
 
 function RepairForm({ store, error }: { store: KeyStoreSummary; error: string }) {
   if (store.proxy) return <ChangeProxy store={store} url={store.proxy} />;
@@ -75,12 +86,18 @@ function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change
   return (
     <ActionForm
       submit={SUBMIT}
-      action={ifUpdatable(store, store.cluster ?? '', action)}
+      action={blameAdminPassword(ifUpdatable(store, store.cluster ?? '', action))}
       blocked={explainMtls(store.cluster ?? '')}
     >
       <div class="fields">
-        <TextField label="Password of the admin" type="password" required {...admin} />
-        <TextField label="New password of kmsuser" type="password" required {...kmsuser} />
+        <TextField label={ADMIN_PASSWORD} type="password" required {...admin} />
+        <TextField
+          label="New password of kmsuser"
+          type="password"
+          required
+          problem={checkNewPassword(kmsuser.value)}
+          {...kmsuser}
+        />
       </div>
       <AdminHint cluster={store.cluster ?? ''} />
     </ActionForm>

@@ -82,6 +82,10 @@ export const setStoreCluster = (store: KeyStoreSummary, CloudHsmClusterId: strin
 export const setStoreProxy = (store: KeyStoreSummary, proxy: Proxy): Request =>
   change(store, 'Update', address(proxy), ...(proxy.accessKeyId ? [credential(proxy)] : []));
 
+/** KMS refuses an endpoint while the store is connected. */
+export const setStoreCredential = (store: KeyStoreSummary, proxy: Proxy): Request =>
+  change(store, 'Update', plain({ XksProxyUriPath: proxy.path }), credential(proxy));
+
 /** Creates `kmsuser` or sets its password, as the cluster's admin. */
 export const changeKmsUser = (
   verb: 'create' | 'change-password',

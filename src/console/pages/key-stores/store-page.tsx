@@ -11,6 +11,7 @@ import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
+import { Credential } from './credential.js';
 import { Proxy } from './proxy.js';
 import { Repair } from './repair.js';
 import { connect, deleteStore, disconnect } from './store-actions.js';
@@ -63,12 +64,13 @@ export function StorePage({ store }: { store: KeyStoreSummary }) {
       summary={<a href={link('key-stores')}>All key stores</a>}
       actions={actions}
     >
-      {store.error && <Repair key={store.error} store={store} error={store.error} />}
+      <Repair key={id} store={store} />
       {/* the repair of a failed store already has its trouble */}
       {store.cluster && <Findings store={store.error ? { ...store, troubles: [] } : store} />}
       {isCreating && <CreateKey store={store} />}
       <Overview store={store} />
       {store.proxy && <Proxy store={store} />}
+      {store.proxy && state === 'CONNECTED' && <Credential store={store} url={store.proxy} />}
       <KmsKeys title="Keys" keyStore={id}>
         <Empty title="No keys in this store">
           {state === 'CONNECTED'

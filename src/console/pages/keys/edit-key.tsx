@@ -1,9 +1,11 @@
 import { ALIAS_RULE, toAliasName } from '../../../protocol/aws/key-creation.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
+import { EditConflict, unlessChanged, useEdit } from '../components/edit.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import type { Action } from '../state/actions.js';
+import { call } from '../state/api.js';
 import { callerAt, kmsAction } from '../state/callers.js';
 import { link } from '../state/route.js';
 import { sh } from '../../../core/text/shell-words.js';
@@ -75,12 +77,16 @@ function Aliases({ details: key }: Props) {
         sh`keyspan key alias add ${key.id}`,
         name ?? 'NAME',
       )}
-      blocked={typed !== '' && !name && `An alias must be ${ALIAS_RULE}.`}
       onDone={() => field.onInput('')}
     >
       {key.aliases.length > 0 && <Removals items={key.aliases.map(remove)} onDone={stay} />}
       <div class="fields">
-        <TextField label="New alias" required {...field} />
+        <TextField
+          label="New alias"
+          required
+          problem={typed !== '' && !name && `An alias must be ${ALIAS_RULE}.`}
+          {...field}
+        />
       </div>
     </ActionForm>
   );
@@ -117,19 +123,15 @@ function Tags({ details: key }: Props) {
 }
 
 function Description({ details: key }: Props) {
-  const field = useField(key.description);
-  const params = { KeyId: key.arn, Description: field.value };
+  const edit = useEdit(`description of ${key.arn}`, key.description);
+  const params = { KeyId: key.arn, Description: edit.value };
+  const start = sh`keyspan key description ${key.id}`;
+  const save = change(key, ['UpdateKeyDescription', params], start, edit.value);
+  const read = async () => (await call('KeyShow', { key: key.arn })).description;
   return (
-    <ActionForm
-      submit="Save the description"
-      action={change(
-        key,
-        ['UpdateKeyDescription', params],
-        sh`keyspan key description ${key.id}`,
-        field.value,
-      )}
-    >
-      <TextField label="New description" {...field} />
+    <ActionForm submit="Save the description" action={unlessChanged(edit, read, save)}>
+      <EditConflict edit={edit} noun="description" />
+      <TextField label="New description" value={edit.value} onInput={edit.onInput} />
     </ActionForm>
   );
 }
@@ -137,6 +139,10 @@ function Description({ details: key }: Props) {
 function Rotation({ details: key }: Props) {
   const days = useField(String(key.rotation?.periodDays ?? 365));
   const params = { KeyId: key.arn, RotationPeriodInDays: Number(days.value) };
+  const isPeriod =
+    /^\d+$/.test(days.value) &&
+    params.RotationPeriodInDays >= 90 &&
+    params.RotationPeriodInDays <= 2_560;
   const canRotate = key.spec === 'SYMMETRIC_DEFAULT' && key.origin === 'AWS_KMS';
   if (!canRotate) {
     return <p class="muted">KMS rotates only symmetric encryption keys whose material it made.</p>;
@@ -154,11 +160,14 @@ function Rotation({ details: key }: Props) {
         ['EnableKeyRotation', params],
         sh`keyspan key rotate ${key.id} --every ${days.value}`,
       )}
-      blocked={!/^\d+$/.test(days.value) && 'Enter a whole number.'}
     >
       {key.rotation && <Removals items={[[`every ${key.rotation.periodDays} days`, off]]} />}
       <div class="fields">
-        <TextField label="Days between rotations" {...days} />
+        <TextField
+          label="Days between rotations"
+          problem={!isPeriod && 'Enter a whole number from 90 to 2560.'}
+          {...days}
+        />
       </div>
     </ActionForm>
   );

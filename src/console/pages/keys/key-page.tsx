@@ -4,7 +4,7 @@ import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-act
 import { startLoad } from '../cluster/cluster-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import { CopyButton } from '../components/command.js';
-import { CodeBlock, Details, ErrorNotice, Page, Panel } from '../components/layout.js';
+import { CodeBlock, Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
@@ -30,15 +30,20 @@ export function KeyPage({ reference }: { reference: string }) {
       title={key ? (key.aliases[0] ?? key.id) : 'Key'}
       badge={key && <Status state={key.state} isBroken={trouble !== undefined} />}
       summary={list}
-      actions={key && <KeyButtons details={key} />}
+      actions={key?.manager === 'CUSTOMER' && <KeyButtons details={key} />}
     >
       <ErrorNotice error={error} />
+      {key?.stateWhenAvailable && (
+        <Notice tone="off" role="status">
+          The key will be {key.stateWhenAvailable} when its key store is connected.
+        </Notice>
+      )}
       {trouble && <Finding tone="bad" title={trouble.reason} remedy={trouble} />}
       {key && (
         <>
           <div class="columns">
             <Overview details={key} />
-            <TryKey details={key} />
+            {key.manager === 'AWS' ? <ManagedByAws /> : <TryKey details={key} />}
           </div>
           {key.manager !== 'AWS' && <EditKey key={key.arn} details={key} />}
           <Materials details={key} />
@@ -57,9 +62,16 @@ export function KeyPage({ reference }: { reference: string }) {
   );
 }
 
+const ManagedByAws = () => (
+  <Panel title="Managed by AWS">
+    <p class="muted">Only its service can use this key, and nobody can change or delete it.</p>
+  </Panel>
+);
+
 function KeyButtons({ details: key }: { details: KeyDetails }) {
   const change = (action: string, command: string, more = {}) =>
     kmsAction(action, { KeyId: key.arn, ...more }, callerAt(key), command);
+  const isDisabled = (key.stateWhenAvailable ?? key.state) === 'Disabled';
   const isLeaving = key.state.endsWith('Deletion');
   const unusable = key.state !== 'Enabled' && `The key's state is ${key.state}.`;
   const notSymmetric = key.spec !== 'SYMMETRIC_DEFAULT' && 'This needs a symmetric encryption key.';
@@ -85,13 +97,13 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
       </ActionButton>
       <ActionButton
         action={
-          key.state === 'Disabled'
+          isDisabled
             ? change('EnableKey', sh`keyspan key enable ${key.id}`)
             : change('DisableKey', sh`keyspan key disable ${key.id}`)
         }
         blocked={isLeaving && unusable}
       >
-        {key.state === 'Disabled' ? 'Enable' : 'Disable'}
+        {isDisabled ? 'Enable' : 'Disable'}
       </ActionButton>
       <ActionButton
         class={isLeaving ? undefined : 'danger'}
@@ -143,7 +155,7 @@ function Overview({ details: key }: { details: KeyDetails }) {
           ],
           ['Deletion', deletionDate && `${formatDateTime(deletionDate)} UTC`],
           ['Tags', tags.length > 0 && <ul>{tags}</ul>],
-          ['Use', <a href={link('audit', { text: key.id })}>See its requests in the audit log</a>],
+          ['Use', <a href={link('audit', { key: key.arn })}>See its requests in the audit log</a>],
         ]}
       />
     </Panel>

@@ -1,12 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
-import { Choice, TextArea, TextField, useField } from '../components/fields.js';
+import { Choice, TextArea, TextField, useField, useUnsavedField } from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
 import { Panel } from '../components/layout.js';
 import { usePrincipals } from '../state/principals.js';
 import { Mark } from '../components/status.js';
-import type { Action } from '../state/actions.js';
+import { blameFields, type Action } from '../state/actions.js';
 import { callerAt, kmsAction } from '../state/callers.js';
 import { fromBase64, parsePairs, toBase64 } from '../state/format.js';
 
@@ -78,13 +78,25 @@ interface RoundTripProps {
 }
 
 function RoundTrip({ trial: [forward, backward, inputName, outputName], request }: RoundTripProps) {
-  const [input, output] = [useField('Hello, Keyspan'), useField()];
+  const [input, output] = [useUnsavedField('Hello, Keyspan'), useField()];
   const [outcome, setOutcome] = useState<{ readonly command: string; readonly text: string }>();
   const message = { [inputName]: toBase64(input.value) };
-  const check = request(backward, {
-    ...(backward !== 'Decrypt' && message),
-    [outputName]: output.value.trim(),
+  const outputLabel = `${outputName}, in base64`;
+  const back = { ...(backward !== 'Decrypt' && message), [outputName]: output.value.trim() };
+  const mismatch = [
+    outputLabel,
+    'This was not made from that message with this key and algorithm.',
+  ] as const;
+  const check = blameFields(request(backward, back), {
+    InvalidCiphertextException: [
+      outputLabel,
+      'This does not decrypt. It was changed, or made with another encryption context or algorithm.',
+    ],
+    IncorrectKeyException: [outputLabel, 'This was encrypted with another key.'],
+    KMSInvalidSignatureException: mismatch,
+    KMSInvalidMacException: mismatch,
   });
+  const forget = (): void => setOutcome(undefined);
   const checked = ({ Plaintext }: Result): void =>
     setOutcome({
       command: check.command,
@@ -93,17 +105,19 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
   return (
     <>
       <TextField label={inputName} {...input} />
-      <TextArea label={`${outputName}, in base64`} rows={3} {...output} />
+      <TextArea label={outputLabel} rows={3} {...output} />
       <FormButtons>
         <ActionButton
           class="primary"
           action={request(forward, message)}
+          onStart={() => output.onInput('')}
           onDone={(result) => output.onInput(result[outputName] ?? '')}
         >
           {forward}
         </ActionButton>
         <ActionButton
           action={check}
+          onStart={forget}
           onDone={checked}
           blocked={output.value.trim() === '' && `Choose ${forward} first.`}
         >

@@ -10,15 +10,22 @@ export function nameDraft(...field: readonly string[]): string {
   return JSON.stringify([currentPage.peek(), ...subjects, ...field]);
 }
 
-export const readDraft = (name: string): string | undefined =>
-  sessionStorage.getItem(`draft ${name}`) ?? undefined;
+/** The drafts that must not be stored. They last until a reload. */
+const secrets = new Map<string, string>();
 
-export const forgetDraft = (name: string): void => sessionStorage.removeItem(`draft ${name}`);
+export const readDraft = (name: string): string | undefined =>
+  secrets.get(name) ?? sessionStorage.getItem(`draft ${name}`) ?? undefined;
+
+export function forgetDraft(name: string): void {
+  secrets.delete(name);
+  sessionStorage.removeItem(`draft ${name}`);
+}
 
 export function keepDraft(name: string, text: string): void {
+  forgetDraft(name);
   // a private key is easily pasted in place of its certificate
-  if (text.includes('PRIVATE KEY')) return forgetDraft(name);
-  sessionStorage.setItem(`draft ${name}`, text);
+  if (text.includes('PRIVATE KEY')) secrets.set(name, text);
+  else sessionStorage.setItem(`draft ${name}`, text);
 }
 
 /** Call this when a form has been sent. Its fields name their drafts in an attribute. */

@@ -25,6 +25,8 @@ export interface Query<T> {
   /** while new parameters are loading, this is still the previous result */
   readonly data?: T;
   readonly error?: ApiError;
+  /** whether the result is that of earlier parameters */
+  readonly isOutdated?: boolean;
 }
 
 /**
@@ -35,8 +37,9 @@ export function useQuery<A extends ConsoleAction, P extends ConsoleRequest<A>>(
   action: A,
   params: Exact<P, ConsoleRequest<A>> | undefined,
 ): Query<ConsoleResults[A]> {
-  const [query, setQuery] = useState<Query<ConsoleResults[A]>>({});
-  const body = useSettled(JSON.stringify(params) as string | undefined);
+  const [query, setQuery] = useState<Query<ConsoleResults[A]> & { body?: string }>({});
+  const wanted = JSON.stringify(params) as string | undefined;
+  const body = useSettled(wanted);
   useRepeated(REFRESH_MS, [action, body], async (isCurrent) => {
     if (body === undefined) return setQuery({});
     const sent = JSON.parse(body) as NonNullable<typeof params>;
@@ -45,9 +48,9 @@ export function useQuery<A extends ConsoleAction, P extends ConsoleRequest<A>>(
       (error: ApiError) => ({ error }),
     );
     // the shell reports a lost connection, and the last result stays on the page
-    if (isCurrent() && next.error?.code !== 'KeyspanConnection') setQuery(next);
+    if (isCurrent() && next.error?.code !== 'KeyspanConnection') setQuery({ ...next, body });
   });
-  return params === undefined ? {} : query;
+  return params === undefined ? {} : { ...query, isOutdated: query.body !== wanted };
 }
 
 /**
