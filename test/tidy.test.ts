@@ -57,7 +57,6 @@ const TEXT_MATCHES = {
   'verdicts/drill/baseline.ts': "a saved row's reason, compared with today's constant",
   'core/errors.ts': 'whether a message is the default one, whatever its words',
   'terminal/error-text.ts': 'commands in backticks, whatever the words around them',
-  'console/pages/state/actions.ts': "the action and the field that begin a schema's error",
   'cli/help/usage-error.ts': "commander's messages",
   'cloudhsm-client/cli/program.ts': "commander's messages",
   'native-files/artifacts.ts': "the compiler's messages",

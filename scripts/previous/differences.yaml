@@ -61,3 +61,111 @@
   test: a program > using Jest shares a cluster with the same setup line
   failure: kms:CreateKey in x never fired
   upgrading: fails if its fault never fired
+- file: test/clients/terraform.slow.test.ts
+  test: Terraform applies and destroys them all
+  failure: The specified KMS key does not exist
+  upgrading: what AWS certainly refuses
+- file: test/manual/external-key-stores.slow.test.ts
+  test: the manual's examples work against the XKS proxy and KMS
+  failure: differs in --xks-port
+  upgrading: the running installation lacks a setting
+- file: test/manual/ci-page.slow.test.ts
+  test: a pipeline > can be set up by following the tutorial
+  failure: injecting session-lost
+  upgrading: A plain drill tries every place
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the service of the tutorial fails the drill, and passes once it reconnects
+  failure: 3 places passed
+  upgrading: name places instead of call numbers
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the service of the tutorial fails the drill, and passes once it reconnects
+  failure: made no further call
+  upgrading: A plain drill tries every place
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the guide's job fails the drill, because it uses a new key at once
+  failure: 2 places passed
+  upgrading: name places instead of call numbers
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: an HSM takes the session keys of a Python program with it, unless it creates them again
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: a Java program that only retries survives throttling, but not a lost login
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: boto3 fails without retries, and passes with them and a grant token
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: an unavailable key store fails only its own keys, in a new installation
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: a hung command is ended with its daemons, and a failure that never fired is not a pass
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: a drill in which no failure strikes fails in every report
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the drill stops after the normal run of "echo oops; exit 3"
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the drill stops after the normal run of "true"
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: run --drill npm test is refused
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: run --drill-junit x -- true is refused
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: run --drill --check cloudhsm -- true is refused
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: run --drill --drill-report /nonexistent/x -- true is refused
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: Ctrl-C ends the command and leaves nothing behind
+  failure: the command has started
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '--check-fail fails a command with findings or without calls, but keeps its own exit
+    code'
+  failure: expected 252
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: a suite that sets up its token passes, and with a baseline only new findings fail
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '["--check-fail"] is refused before the command runs'
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '["--check-baseline","package.json"] is refused before the command runs'
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '["--check","cloudhsm","--check-baseline","package.json"] is refused before the command
+    runs'
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '["--check","cloudhsm","--check-baseline","/nonexistent/old.json"] is refused before the
+    command runs'
+  failure: unknown option
+  upgrading: These names are gone
+- file: test/cli/pkcs11/trace.slow.test.ts
+  test: '["--check","cloudhsm","--check-report","/nonexistent/report.json"] is refused before
+    the command runs'
+  failure: unknown option
+  upgrading: These names are gone

@@ -7,7 +7,7 @@ import {
   statSync,
   unlinkSync,
 } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import {
   INTENTS_FOLDER,
@@ -140,7 +140,7 @@ export function removeState(home: Home): void {
  * @returns the names of the other files
  */
 export function removeHome(home: Home): string[] {
-  for (const { path } of listLinkedFolders(home)) unlinkSync(path);
+  for (const { path } of findLinks(listFolders(home))) unlinkSync(path);
   for (const [folder, names] of FOLDERS) clear(join(home.root, folder), names);
   for (const name of list(home.root)) {
     const path = join(home.root, name);
@@ -158,13 +158,33 @@ export const SHARED_FOLDERS = ['backups', 'objects'] as const;
 export const isOwnEntry = (folder: string, name: string): boolean =>
   FOLDERS.get(basename(folder))?.(name, folder) ?? false;
 
-/** Their targets may belong to other machines too, or to the home that this one was copied from. */
-export const listLinkedFolders = (home: Home): { path: string; target: string }[] =>
-  [...FOLDERS.keys()].flatMap((name) => {
-    const path = join(home.root, name);
+const listFolders = ({ root }: Home): string[] =>
+  [...FOLDERS.keys()].map((name) => join(root, name));
+
+const findLinks = (paths: readonly string[]): { path: string; target: string }[] =>
+  paths.flatMap((path) => {
     const link = tryOr(() => readlinkSync(path), undefined);
-    return link === undefined ? [] : { path, target: resolve(home.root, link) };
+    return link === undefined ? [] : { path, target: resolve(dirname(path), link) };
   });
+
+/** Keyspan's own entries of a folder that is no link. */
+const listOwnPaths = (folder: string, isOwn = isOwnEntry): string[] =>
+  findLinks([folder]).length > 0
+    ? []
+    : list(folder)
+        .filter((name) => isOwn(folder, name))
+        .map((name) => join(folder, name));
+
+/**
+ * The links to keys and data that a deletion does not follow. Their targets may belong to other
+ * machines too, or to the home that this one was copied from.
+ */
+export function listLinks(home: Home): { path: string; target: string }[] {
+  const inHsms = listOwnPaths(home.hsms).flatMap((hsm) => listOwnPaths(hsm, () => true));
+  const folders = [home.hsms, home.store, home.secrets, home.backups];
+  const entries = folders.flatMap((folder) => listOwnPaths(folder));
+  return findLinks([...listFolders(home), ...entries, ...inHsms]);
+}
 
 const isOwnFile = (home: Home, name: string): boolean =>
   [OWN_FILES, LAST_START, LOCK_FILES, MACHINE_FILE, COMMAND_FILES].some((names) =>

@@ -219,3 +219,20 @@ test("a shell with the original's variables can work on a copy", MANY_STEPS, asy
     expect(inShell('cloudhsm-cli key list').status).toBe(1);
   });
 });
+
+test('down --delete refuses a home that is a link, and names the links inside one', async () => {
+  const at = openFolder();
+  await run(at('home'), ...UP);
+  await run(at('home'), 'down');
+  symlinkSync(at('home'), at('link'));
+  const refused = await keyspan(['down', '--delete', '--yes'], { home: at('link') });
+  expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining(at('home'))]);
+
+  const tokens = join(at('home'), 'hsms', readdirSync(join(at('home'), 'hsms'))[0]!, 'tokens');
+  renameSync(tokens, at('tokens'));
+  symlinkSync(at('tokens'), tokens);
+  const { stdout, stderr } = await keyspan(['down', '--delete', '--yes'], { home: at('home') });
+  expect(String(stdout)).not.toContain('all its keys');
+  expect(stderr).toContain(`${at('tokens')} was kept`);
+  expect(readdirSync(at('tokens'))).toHaveLength(1);
+});

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import {
-  listLinkedFolders,
+  listLinks,
   listUnrelatedEntries,
   isHome,
   removeHome,
@@ -117,7 +117,7 @@ test.each([
   const home = write(['daemon.json']);
   const path = join(home.root, folder);
   symlinkSync(relative(home.root, elsewhere), path);
-  expect(listLinkedFolders(home)).toEqual([{ path, target: elsewhere }]);
+  expect(listLinks(home)).toEqual([{ path, target: elsewhere }]);
   expect(removeHome(home)).toEqual([]);
   expect(readdirSync(elsewhere)).toEqual([name]);
 });

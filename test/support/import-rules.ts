@@ -81,7 +81,7 @@ export const PROCESSES: ImportRulesByProcess = {
         'operator operator/faults',
       'ws',
     ),
-    'console/server': rule('core protocol verdicts/review audit cluster operator'),
+    'console/server': rule('core protocol protocol/setup verdicts/review audit cluster operator'),
     console: rule(
       'core protocol settings native-files auth audit cluster aws/endpoint aws/kms aws/s3 ' +
         'cluster/users/actions operator pkcs11/server pkcs11/trace pkcs11/check console/server',

@@ -1,13 +1,8 @@
-import { existsSync } from 'node:fs';
-import { parse } from 'node:path';
+import { existsSync, lstatSync, readlinkSync } from 'node:fs';
+import { dirname, parse, resolve } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import {
-  listLinkedFolders,
-  listUnrelatedEntries,
-  isHome,
-  removeHome,
-} from '../../home/home-contents.js';
+import { listLinks, listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
 import { homeDirectory, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findService } from '../../home/service.js';
@@ -65,15 +60,15 @@ async function down(options: DownOptions): Promise<number> {
     }
   }
   const service = findService(home);
-  const links = options.delete ? listLinkedFolders(home) : [];
+  const links = options.delete ? listLinks(home) : [];
   const { stopped, isDeleted, left } = await (options.delete ? stopAndDelete : stopOnly)(options);
   if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
   else if (isDeleted) {
-    const extent = links.length > 0 ? 'without its linked folders' : 'with all its keys';
+    const extent = links.length > 0 ? 'without what it had linked' : 'with all its keys';
     print(line`${stopped ? 'Stopped and deleted' : 'Deleted'} ${home.root}, ${extent}.`);
   } else print(line`${stopped ? 'Stopped' : 'Nothing was running on'} ${home.root}.`);
   for (const { path, target } of links)
-    note(line`${path} was a link. The files in ${target} were kept, because others may use them.`);
+    note(line`${path} was a link. ${target} was kept, because others may use it.`);
   if (service !== undefined) note(describeService(service, stopped));
   if (left.length > 0) note(line`It still contains other files: ${left.join(', ')}.`);
   return EXIT.ok;
@@ -133,6 +128,12 @@ function describeService(service: string, hasStopped: boolean): string {
  * @throws KeyspanError (KeyspanRefused)
  */
 export function checkDeletable(home: Home): void {
+  // `cp -a` of a link makes another link, which looks like a copy
+  if (lstatSync(home.root, { throwIfNoEntry: false })?.isSymbolicLink()) {
+    const target = resolve(dirname(home.root), readlinkSync(home.root));
+    const message = line`${home.root} is a link to ${target}. To delete that, name it with --home.`;
+    throw new KeyspanError('KeyspanRefused', message);
+  }
   const { root } = home;
   if (!existsSync(root)) return;
   const user = homeDirectory();

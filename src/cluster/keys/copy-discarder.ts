@@ -35,6 +35,8 @@ export async function hideCopies(member: Member, ids: readonly HsmKeyId[]): Prom
 export class CopyDiscarder implements AsyncDisposable {
   readonly #options: CopyDiscarderOptions;
   readonly #abandoning = new Set<HsmKeyId>();
+  /** the keys that could not be abandoned, as on a full disk */
+  readonly #unabandoned = new Set<HsmKeyId>();
   /** the keys that wait for their turn; the size of the ledger is their limit */
   readonly #waiting = new Set<HsmKeyId>();
   /** the last turn in the queue; undefined if the queue is empty */
@@ -50,11 +52,15 @@ export class CopyDiscarder implements AsyncDisposable {
   /** Abandons a key that was being created. `copies` are the requests that sent it to the HSMs. */
   async abandon(id: HsmKeyId, copies: readonly Promise<unknown>[]): Promise<void> {
     this.#abandoning.add(id);
+    this.#unabandoned.delete(id);
     try {
       if (!(await this.#options.ledger.abandon(id))) return;
       // wait for pending copies, because one written after the discard would be left as an unknown
       // copy
       await Promise.allSettled(copies);
+    } catch (error) {
+      this.#unabandoned.add(id);
+      throw error;
     } finally {
       this.#abandoning.delete(id);
     }
@@ -63,6 +69,10 @@ export class CopyDiscarder implements AsyncDisposable {
     if (this.#options.isStoreBehind()) return await this.discard(id);
     this.enqueue([id]);
     await this.#lastTurn;
+  }
+
+  async abandonAgain(): Promise<void> {
+    await Promise.allSettled([...this.#unabandoned].map((id) => this.abandon(id, [])));
   }
 
   /**

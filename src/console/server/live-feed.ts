@@ -60,7 +60,8 @@ export class LiveFeed implements Disposable {
 
   /** Tells the pages that it is no use to reconnect. */
   sayClosed(): void {
-    for (const page of this.#pages) page.write(`${CLOSED_LINE}\n`);
+    for (const page of this.#pages) page.end(`${CLOSED_LINE}\n`);
+    this.#pages.clear();
   }
 
   [Symbol.dispose](): void {

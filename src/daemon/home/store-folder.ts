@@ -1,5 +1,5 @@
 // What a start says about the files in a home's folder `store`.
-import { readdirSync } from 'node:fs';
+import { readdirSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError, rewordError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -13,7 +13,8 @@ import { findLogs, hasContent } from '../../store/sqlite/found-logs.js';
  * @throws KeyspanError KeyspanConfig
  */
 export function requireDatabaseOfLog(home: Home): void {
-  const database = join(home.store, DATABASE_FILE);
+  const path = join(home.store, DATABASE_FILE);
+  const database = tryOr(() => realpathSync(path), path);
   const logs = findLogs(database);
   if (logs.length === 0 || hasContent(database) || !hasTokensOrBackups(home)) return;
   const message =
@@ -33,6 +34,7 @@ export function mentionKeptFiles(error: unknown, home: Home): unknown {
   if (paths.length === 0) return error;
   const mention =
     line`Keyspan has kept these files of the store as it found them: ${paths.join(', ')}. ` +
-    'They may have the only records of your newest keys.';
+    'They may have the only records of your newest keys. To go back, copy all files with one ' +
+    'suffix over those without it.';
   return rewordError(error, (message) => `${message}\n${mention}`);
 }

@@ -27,7 +27,7 @@ export class FoundLogs {
 
   /**
    * @returns undefined if the database has no log
-   * @throws the file system's error
+   * @throws KeyspanError StoreFailed
    */
   static copyAside(database: string): FoundLogs | undefined {
     const logs = findLogs(database);
@@ -35,9 +35,12 @@ export class FoundLogs {
     const found = new FoundLogs(database, logs);
     try {
       found.#copy();
-    } catch (error) {
+    } catch (cause) {
       found.removeCopies();
-      throw error;
+      const message =
+        line`Keyspan must copy ${found.#files.join(' and ')} before it starts, and could not: ` +
+        `${(cause as Error).message}. Make room for one copy of each.`;
+      throw new KeyspanError('StoreFailed', message, { cause });
     }
     return found;
   }
@@ -67,8 +70,8 @@ export class FoundLogs {
   createRefusal(cause: unknown): KeyspanError {
     const logs = this.#logs.join(' and ');
     const message =
-      line`${this.#database} is damaged if SQLite applies ${logs} to it. The files are as they ` +
-      'were. Put back the database that belongs to that log. If you have restored this ' +
+      line`${this.#database} is damaged if SQLite applies ${logs} to it. Both are as this start ` +
+      'found them. Put back the database that belongs to that log. If you have restored this ' +
       'database on purpose, move the log out of the folder, and keep it.';
     return new KeyspanError('StoreCorrupt', message, { cause });
   }
@@ -79,9 +82,10 @@ export class FoundLogs {
     const copies = this.#files.map((file) => file + this.#suffix);
     return (
       line`SQLite has applied ${logs}, which a daemon had left. The files as they were found are ` +
-      line`kept as ${copies.join(' and ')}. If you had restored the database and want it without ` +
-      line`that log, stop Keyspan and copy ${this.#database + this.#suffix} over ` +
-      line`${this.#database}. Delete the copies once you have seen that the keys are right.`
+      line`kept as ${copies.join(' and ')}. Delete them once you have checked your keys. ` +
+      'Only if you had replaced the database since that daemon ended, the log was not its own: ' +
+      line`stop Keyspan, and copy ${this.#database + this.#suffix} over ${this.#database}. ` +
+      'Otherwise that copy is incomplete without its log.'
     );
   }
 }

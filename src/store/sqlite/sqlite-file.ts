@@ -1,5 +1,5 @@
 // Opens a store's file: takes its lock, and lets SQLite end what a killed daemon has left.
-import { chmodSync, closeSync, mkdirSync, openSync } from 'node:fs';
+import { chmodSync, closeSync, mkdirSync, openSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { DATABASE_FILE } from '../../core/home-paths.js';
@@ -20,7 +20,7 @@ export function openFile(directory: string): OpenFile {
   const db = openDatabase(file);
   try {
     configure(db);
-    if (found) checkIntegrity(db);
+    checkIntegrity(db, directory);
     return { db, notice: found?.describe() };
   } catch (cause) {
     db.close();
@@ -40,7 +40,8 @@ function createFile(directory: string): string {
   // SQLite accepts an empty file, and gives its journal the same mode
   closeSync(openSync(file, 'a', 0o600));
   chmodSync(file, 0o600);
-  return file;
+  // SQLite keeps its logs beside the target of a link
+  return realpathSync(file);
 }
 
 function configure(db: Database): void {
@@ -55,10 +56,11 @@ function configure(db: Database): void {
   db.exec('BEGIN EXCLUSIVE; COMMIT');
 }
 
-function checkIntegrity(db: Database): void {
+/** A copy that was made during a commit lacks its journal, so every opening checks. */
+function checkIntegrity(db: Database, directory: string): void {
   const check = db.prepare<[], { integrity_check: string }>('PRAGMA integrity_check(1)');
   const result = check.all()[0]?.integrity_check;
-  if (result !== 'ok') throw new KeyspanError('StoreCorrupt', result);
+  if (result !== 'ok') throw createDamageError(directory, result);
 }
 
 /** Maps SQLite's errors on opening a store to KeyspanErrors. */
@@ -71,9 +73,11 @@ export function explainOpenError(error: unknown, directory: string): unknown {
         'Stop it with `keyspan down`, or choose another home with --home.',
     );
   }
-  if (code === 'SQLITE_NOTADB' || code === 'SQLITE_CORRUPT') {
-    const message = `The store in ${directory} is damaged.`;
-    return new KeyspanError('StoreCorrupt', message, { cause: error });
-  }
-  return error;
+  const isDamaged = code === 'SQLITE_NOTADB' || code === 'SQLITE_CORRUPT';
+  return isDamaged ? createDamageError(directory, error) : error;
+}
+
+function createDamageError(directory: string, cause: unknown): KeyspanError {
+  const message = `The store in ${directory} is damaged. Put back a saved copy of that folder.`;
+  return new KeyspanError('StoreCorrupt', message, { cause });
 }

@@ -65,6 +65,12 @@ export function migrate(db: Database, migrations: readonly Migration[] = MIGRATI
     );
   }
   if (version === migrations.length) return;
+  if (version === 0 && db.prepare('SELECT name FROM sqlite_schema').all().length > 0) {
+    const message =
+      'The database has tables, but no version, as after a dump was loaded into it. If this or ' +
+      "an earlier release wrote the dump, run: sqlite3 store.db 'PRAGMA user_version = 1'";
+    throw new KeyspanError('StoreVersion', message);
+  }
   for (const migration of migrations.slice(version)) migration(db);
   db.exec(`PRAGMA user_version = ${migrations.length}`);
 }

@@ -30,7 +30,7 @@ async function clickTwice(button: Locator, isDouble: boolean): Promise<void> {
 
 test('no button of any page acts twice', MANY_STEPS, async () => {
   const { page } = tab;
-  const [backup] = (await suite.scene.json('keyspan backup list --json')).backups;
+  const [backup] = await suite.scene.json('keyspan backup list --json');
   const sent: string[] = [];
   // a change that fails at once leaves its button ready for the second click
   await page.route(new RegExp(`/api/(${CHANGES.join('|')})$`), (route) => {
@@ -44,6 +44,8 @@ test('no button of any page acts twice', MANY_STEPS, async () => {
     await tab.go(view);
     await page.locator('h1').waitFor();
     await sleep(500);
+    // the Review page begins with a review
+    sent.length = 0;
     const buttons = page.locator('main button[aria-description][data-looks-usable]:visible');
     const seen = new Set<string | null>();
     for (const button of await buttons.all()) {

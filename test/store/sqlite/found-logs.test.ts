@@ -1,5 +1,5 @@
 // Puts real databases beside their own and others' journals and write-ahead logs.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { DATABASE_FILE, isKeptFile } from '../../../src/core/home-paths.js';
@@ -93,6 +93,13 @@ describe.each([
     }
   });
 
+  test('beside the target of a link is copied too', () => {
+    const [target, directory] = [writeFiles(killAfter(sql)), temporaryDirectory()];
+    symlinkSync(join(target, DATABASE_FILE), join(directory, DATABASE_FILE));
+    expect(open(directory)).toEqual({ records, notice: expect.stringContaining(target) });
+    expect(readdirSync(target).filter(isKeptFile)).toHaveLength(2);
+  });
+
   test('of an owner that is still running leaves no copies', () => {
     const directory = writeFiles(createStore(100, 500));
     const db = openDatabase(join(directory, DATABASE_FILE));
@@ -101,4 +108,16 @@ describe.each([
     expect(readdirSync(directory).sort()).toEqual([DATABASE_FILE, log]);
     db.close();
   });
+});
+
+test('half a commit without its journal is refused', () => {
+  const killed = killAfter(`PRAGMA cache_size = 1; BEGIN; ${DELETE}`);
+  const directory = writeFiles({ [DATABASE_FILE]: killed[DATABASE_FILE]! });
+  expect(() => open(directory)).toThrow(expect.objectContaining({ code: 'StoreCorrupt' }));
+});
+
+test('a reloaded dump, which lacks the version, is refused with a remedy that works', () => {
+  const setVersion = (version: number) => writeFiles(killAfter(`PRAGMA user_version = ${version}`));
+  expect(() => open(setVersion(0))).toThrow('PRAGMA user_version = 1');
+  expect(open(setVersion(1)).records).toBe(100);
 });

@@ -35,7 +35,11 @@ const SUBMIT = 'Repair and reconnect';
 
 /** A failed store has to be disconnected before it can be changed or connected again. */
 const reconnect = (store: KeyStoreSummary, ...changes: Request[]): Request =>
-  inOrder(disconnectFully(store), ...changes, connect(store));
+  inOrder(
+    ...(store.state === 'DISCONNECTED' ? [] : [disconnectFully(store)]),
+    ...changes,
+    connect(store),
+  );
 
 /** A repair begins by disconnecting the store, which forgets its error. So this remembers it. */
 export function Repair({ store }: { store: KeyStoreSummary }) {

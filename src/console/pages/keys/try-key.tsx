@@ -90,7 +90,7 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
   const check = blameFields(request(backward, back), {
     InvalidCiphertextException: [
       outputLabel,
-      'This does not decrypt. It was changed, or made with another encryption context or algorithm.',
+      'This does not decrypt. It was changed, or has another encryption context or algorithm.',
     ],
     IncorrectKeyException: [outputLabel, 'This was encrypted with another key.'],
     KMSInvalidSignatureException: mismatch,
