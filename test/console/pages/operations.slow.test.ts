@@ -222,7 +222,8 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     await tab.sees('FAILED', heading());
     expect(await tab.panel('Repair').textContent()).not.toContain('kmsuser');
     // a wrong secret leaves the store disconnected, and the form in place
-    await issue();
+    const unused = await issue();
+    await scene.operate('XksCredentialDelete', { accessKeyId: unused.accessKeyId });
     await fill({ 'Secret access key': 'w'.repeat(43) });
     await tab.button('Repair and reconnect').click();
     await tab.sees('DISCONNECTED', heading());
