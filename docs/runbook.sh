@@ -3,96 +3,29 @@
 #
 #     POLL=0.2 keyspan check --hsms 1 --cloudhsm -- bash runbook.sh
 #
-# It writes keys and certificates to the current folder. Comments that start with "On AWS:" mark what differs there.
+# It needs the folder runbook beside it. It writes keys and certificates to the current folder.
+# Comments that start with "On AWS:" mark what differs there.
 case ${BASH_VERSION:-0.0} in
   [0-3].* | 4.0.*) echo "runbook.sh needs bash 4.1 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 1 ;;
 esac
 set -euo pipefail
-export AWS_PAGER=
-unset CLOUDHSM_ROLE CLOUDHSM_PIN RUNBOOK_RETRY_DEADLINE
-HOME_REGION=${AWS_REGION:?}
-export REMOTE_REGION=${REMOTE_REGION:-us-west-2}
-# All three are in seconds. An HSM usually takes five minutes on AWS, but it can take 25.
-POLL=${POLL:-15}
-WAIT_TIMEOUT=${WAIT_TIMEOUT:-3600}
-SESSION_TIMEOUT=${SESSION_TIMEOUT:-300}
-
-# On AWS: each person chooses and types their own password, and holds their own approval key.
-password() { echo "$1-rehearses"; }
-
-say() { printf '\n# %s\n' "$*"; }
 fail() {
   printf '%s\n' "$*" >&2
   exit 1
 }
-for limit in WAIT_TIMEOUT SESSION_TIMEOUT; do
-  [[ ${!limit} =~ ^(0|[1-9][0-9]*)$ ]] || fail "$limit must be a whole number of seconds."
-done
+# shellcheck source=SCRIPTDIR/runbook/common.sh
+source "$(dirname "${BASH_SOURCE[0]}")/runbook/common.sh"
+HOME_REGION=${AWS_REGION:?}
+export REMOTE_REGION=${REMOTE_REGION:-us-west-2}
+
+# On AWS: each person chooses and types their own password, and holds their own approval key.
+password() { echo "$1-rehearses"; }
+
 use_region() { export AWS_REGION=$1 AWS_DEFAULT_REGION=$1; }
-query() { aws "${@:2}" --output text --query "$1"; }
-cluster() { query "Clusters[0].$1" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"; }
-# runbook_classify STATUS ERRORS: prints "succeeded", "refused CODE" or "unknown CODE" for a run of the AWS CLI. CODE may be empty.
-# A caller's RUNBOOK_UNSURE_CODE counts as unknown too. runbook.sh and compare-clusters.sh can each run alone, so both have this function.
-runbook_classify() {
-  local codes code='' word='([A-Za-z0-9.]+)' tab=$'\t' escape=$'\e'
-  local unsure='Throttl|TooManyRequests|RequestLimitExceeded|Internal|ServiceUnavailable|Timeout|^(Unavailable|408|429|5[0-9][0-9])$'
-  local lost='connect to (the endpoint|proxy)|(Connect|Read) timeout on endpoint|Connection (was closed|reset|aborted|broken)|EOF occurred'
-  if (($1 == 0)); then echo succeeded && return 0; fi
-  # After the colours, these are the CLI's formats: legacy and enhanced, json, yaml, text, and table in its two layouts.
-  codes=$(sed -nE -e "s/$escape\[[0-9;]*m//g" \
-    -e "s/.*An error occurred \($word\).*/\1/p" \
-    -e "s/.*\"Code\": *\"$word\".*/\1/p" \
-    -e "s/^Code: '?$word.*/\1/p" \
-    -e "s/^$word$tab.*/\1/p" \
-    -e "s/^\| *Code *\| *$word *\|\$/\1/p" \
-    -e "s/^\| *$word *\|.*\|\$/\1/p" <<< "$2" | grep -vxE 'Code|Message') || true
-  # The errors may be those of several requests.
-  for code in $codes; do
-    if [[ $code =~ $unsure || $code == "${RUNBOOK_UNSURE_CODE:-}" ]]; then echo "unknown $code" && return 0; fi
-  done
-  if [[ $2 =~ $lost ]]; then echo unknown; else echo "refused${code:+ $code}"; fi
-}
-# runbook_is_transient ERRORS: whether the answer to a failed request is unknown
-runbook_is_transient() { [[ $(runbook_classify 1 "$1") == unknown* ]]; }
-# runbook_retry COMMAND…: repeats the command while its answer is unknown, for a minute or until a caller's RUNBOOK_RETRY_DEADLINE.
-# The prefix keeps these variables from hiding those that the command reads.
-runbook_retry() {
-  local RUNBOOK_RETRY_DEADLINE=${RUNBOOK_RETRY_DEADLINE:-$((SECONDS + (WAIT_TIMEOUT < 60 ? WAIT_TIMEOUT : 60)))}
-  local runbook_output runbook_errors runbook_status
-  while true; do
-    runbook_status=0
-    exec {runbook_output}>&1
-    runbook_errors=$("$@" 2>&1 1>&"$runbook_output" {runbook_output}>&-) || runbook_status=$?
-    exec {runbook_output}>&-
-    [ -z "$runbook_errors" ] || printf '%s\n' "$runbook_errors" >&2
-    if ((runbook_status == 0 || SECONDS >= RUNBOOK_RETRY_DEADLINE)); then return "$runbook_status"; fi
-    runbook_is_transient "$runbook_errors" || return "$runbook_status"
-    echo 'Trying again.' >&2
-    sleep 2
-  done
-}
-# await SUBJECT VALUE COMMAND…: repeats the command until it prints the value
-await() {
-  local subject=$1 wanted=$2 answer
-  local deadline=$((SECONDS + WAIT_TIMEOUT))
-  while true; do
-    answer=$(runbook_retry "${@:3}") || fail "Stopped waiting for $subject, because the request failed."
-    case $answer in
-      "$wanted") return 0 ;;
-      DEGRADED | DELETE_IN_PROGRESS | DELETED | PENDING_DELETION) fail "Stopped waiting for $subject, because it is $answer." ;;
-    esac
-    ((SECONDS < deadline)) || fail "Gave up waiting for $subject after $WAIT_TIMEOUT seconds. Expected $wanted, but got ${answer:-nothing}."
-    sleep "$POLL"
-  done
-}
 # add_hsm ZONE_LETTER: sets HSM to the new HSM's id
 add_hsm() {
   HSM=$(query Hsm.HsmId cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone "$AWS_REGION$1")
   await "$HSM" ACTIVE cluster "Hsms[?HsmId=='$HSM'].State"
-}
-delete_hsm() {
-  query HsmId cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$1"
-  await "the deletion of $1" 0 cluster "length(Hsms[?HsmId=='$1'])"
 }
 # create_cluster STATE [OPTION…]: creates a VPC with two private subnets, and a cluster in them
 create_cluster() {
@@ -118,23 +51,10 @@ new_client() {
 # On AWS: run configure-cli with sudo, and put /opt/cloudhsm/bin on the PATH.
 configure() { configure-cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --hsm-ca-cert customerCA.crt "$@"; }
 use_client() { configure --client-cert-hsm-tls-file "$PWD/$1.pem" --client-key-hsm-tls-file "$PWD/$1.key"; }
-as() { CLOUDHSM_ROLE=$1 CLOUDHSM_PIN=$2:$(password "$2") "${@:3}"; }
 create_user() { printf '%s\n' "$(password "$2")"{,} | as admin admin cloudhsm-cli user create --role "$1" --username "$2"; }
 sign() { as crypto-user orders cloudhsm-cli crypto sign ecdsa --key-filter attr.label=orders --hash-function sha256 --data b3JkZXI=; }
 collect() { keyspan cluster review "$CLUSTER" --commands > collect.sh && mkdir "$1" && (cd "$1" && sh ../collect.sh); }
 
-# newest_backup EXPRESSION FILTER: prints None if there is no backup. With [Backups][], empty pages and the CLI's NextToken print nothing.
-newest_backup() {
-  local newest
-  newest=$(runbook_retry query "[Backups][].[$1]" cloudhsmv2 describe-backups --filters "$2" --no-sort-ascending --max-items 1) || return $?
-  echo "${newest:-None}"
-}
-# await_backup_after OLDER: waits for a newer backup than that one, and sets BACKUP to its id
-await_backup_after() {
-  await "a new backup of $CLUSTER" True newest_backup "BackupId != null && BackupId != '$1'" clusterIds="$CLUSTER"
-  BACKUP=$(newest_backup BackupId clusterIds="$CLUSTER")
-  await "$BACKUP" READY newest_backup BackupState backupIds="$BACKUP"
-}
 # copy_backup ID: copies it to the remote region, switches to that region, and sets COPY to the copy's id
 copy_backup() {
   query DestinationBackup.SourceBackup cloudhsmv2 copy-backup-to-region --backup-id "$1" --destination-region "$REMOTE_REGION"
@@ -154,49 +74,9 @@ use_first_cluster() {
   configure --enable-key-availability-check
 }
 
-# A token is valid only within one login, so these functions drive an interactive session.
-abort_session() {
-  kill "$SESSION" 2> /dev/null || true
-  fail "$@"
-}
-# ask COMMAND [PASSWORD…]: its messages omit the option --password
-ask() {
-  local line='' answer='' command=${1%% --password*}
-  local deadline=$((SECONDS + SESSION_TIMEOUT))
-  # If the session has ended, the broken pipe kills only this subshell, and the loop reports it.
-  (printf '%s\n' "$@" >&3) 2> /dev/null || true
-  while [ "$line" != '}' ]; do
-    local remaining=$((deadline - SECONDS))
-    ((remaining > 0)) || abort_session "cloudhsm-cli did not answer \"$command\" within $SESSION_TIMEOUT seconds.$answer"
-    if IFS= read -r -t "$remaining" line <&4; then
-      answer+=$'\n'$line
-    elif ((SECONDS < deadline)); then
-      abort_session "cloudhsm-cli exited without answering \"$command\".$answer"
-    fi
-  done
-  grep -q '"error_code": 0' <<< "$answer" || abort_session "cloudhsm-cli refused \"$command\".$answer"
-}
-# open_session [OPTION…]
-# shellcheck disable=SC2120 # key-store-runbook.sh passes options
-open_session() {
-  mkfifo questions answers
-  cloudhsm-cli interactive "$@" < questions > answers &
-  SESSION=$!
-  exec 3> questions 4< answers
-  rm questions answers
-}
 log_in() {
   open_session
   ask "login --username $1 --role admin" "$(password "$1")"
-}
-log_out() {
-  local deadline=$((SECONDS + SESSION_TIMEOUT))
-  printf 'quit\n' >&3
-  exec 3>&- 4<&-
-  while kill -0 "$SESSION" 2> /dev/null; do
-    ((SECONDS < deadline)) || abort_session "cloudhsm-cli did not quit within $SESSION_TIMEOUT seconds."
-    sleep 0.1
-  done
 }
 register_approver() {
   openssl genrsa -out "$1.key" 2048 2> /dev/null
@@ -219,6 +99,7 @@ approve() {
 # A script that sources this file, such as second-day.sh, gets only the functions.
 if [ "${BASH_SOURCE[0]:-$0}" != "$0" ]; then return; fi
 
+[ ! -e customerCA.key ] || fail 'This folder has the keys of another cluster. Run the script in an empty one.'
 say '1. Create the network, the cluster and its first HSM'
 create_cluster UNINITIALIZED
 echo "$CLUSTER" > cluster-id

@@ -97,6 +97,9 @@ describe('the project', () => {
   test('stays within its limits on file length and line width', () => {
     const bounds = { lines: 500, columns: 100, exempt: [] };
     expect(sizeViolations([...source, ...tests, ...scripts], bounds)).toEqual([]);
+    const shell = everything.filter(({ path }) => /^docs\/.*\.sh$/.test(path));
+    expect(shell.length).toBeGreaterThan(10);
+    expect(sizeViolations(shell, { ...bounds, columns: 160 })).toEqual([]);
   });
 
   test('has pages that can be read without scrolling', () => {

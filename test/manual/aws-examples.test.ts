@@ -19,19 +19,25 @@ const WRAPPER =
 const BYPASS = new RegExp(`(?:\\b(?:xargs|env|sudo|timeout|sh -c)\\b[^|;\\n]*| -- )${CALL.source}`);
 
 /** These are meant for the real AWS, so they must work without the variable. */
-const COMPARISON = 'docs/compare-clusters.sh';
-const RUNBOOK = 'docs/key-store-runbook.sh';
-const FOR_REAL_CLUSTERS = [COMPARISON, RUNBOOK];
+const isForRealClusters = (path: string): boolean =>
+  /^docs\/(compare-clusters\.sh|key-store-runbook\.sh|runbook\/)/.test(path);
+
+/** Joins a script with the parts that it loads. */
+function readScript(name: string, isPart: (path: string) => boolean): string {
+  const parts = files.filter(({ path }) => path.startsWith('docs/runbook/') && isPart(path));
+  const script = files.filter(({ path }) => path === `docs/${name}`);
+  return [...script, ...parts].map(({ text }) => text).join('');
+}
 
 test('the script for real clusters names the endpoint whenever the variable is set', () => {
-  const { text } = files.find(({ path }) => path === COMPARISON);
+  const text = readScript('compare-clusters.sh', (path) => /compare-|answers/.test(path));
   expect(text.match(/^ *(?:attempt |command |timeout .*)?aws .*/gm)).toEqual([
     expect.stringContaining('${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}'),
   ]);
 });
 
 test('so does the runbook, whose calls all go through one function', () => {
-  const { text } = files.find(({ path }) => path === RUNBOOK);
+  const text = readScript('key-store-runbook.sh', (path) => !path.includes('compare-'));
   expect(text.slice(0, text.search(CALL))).toMatch(
     /^aws\(\) \{ command aws .* \$\{AWS_ENDPOINT_URL:\+--endpoint-url "\$AWS_ENDPOINT_URL"\}; \}$/m,
   );
@@ -40,9 +46,7 @@ test('so does the runbook, whose calls all go through one function', () => {
 });
 
 test('every page that calls aws first makes it name the endpoint', () => {
-  const calling = files.filter(
-    ({ path, text }) => !FOR_REAL_CLUSTERS.includes(path) && CALL.test(text),
-  );
+  const calling = files.filter(({ path, text }) => !isForRealClusters(path) && CALL.test(text));
   expect(calling.length).toBeGreaterThan(5);
   const unsafe = calling.filter(
     ({ text }) => !WRAPPER.test(text.slice(0, text.search(CALL))) || BYPASS.test(text),

@@ -41,10 +41,15 @@ test(
     const scripts = ['release', 'package', 'try-package', 'install-action']
       .concat('archive/launcher', 'archive/start-node')
       .map((name) => `scripts/${name}`)
-      .concat('docs/runbook.sh', 'docs/second-day.sh', 'docs/compare-clusters.sh')
-      .concat('docs/key-store-runbook.sh')
+      .concat('docs/runbook.sh', 'docs/second-day.sh')
       .concat(['entry', 'local-kms', 'localstack/awslocal'].map((name) => `container/${name}`));
     expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
+    // the parts share their variables, and jq's stand in single quotes
+    const lenient = ['shellcheck', '--shell=bash', '--exclude=SC1090,SC1091,SC2016,SC2034,SC2153'];
+    const runbook = ['key-store-runbook.sh', 'compare-clusters.sh'].concat(
+      readdirSync(packageFile('docs/runbook')).map((name) => `runbook/${name}`),
+    );
+    expect(await outputIn(packageFile('docs'), [...lenient, ...runbook], env)).toBe('');
   },
   INSTALL_TIMEOUT_MS,
 );

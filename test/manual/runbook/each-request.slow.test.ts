@@ -46,6 +46,8 @@ test.each(ROUNDS)(
     expect(requests).toContain('describe-subnets');
 
     for (const [at, request] of requests.entries()) {
+      // no policy can deny it, and it comes before any change
+      if (request === 'get-caller-identity') continue;
       const failure = FAILURES[(at + round) % FAILURES.length];
       await step(`${failure} at request ${at}, ${request}`, async () => {
         const direction = await rehearsal.findDirection(clusters);

@@ -49,10 +49,10 @@ observe 'cluster with the certificate of another key' cluster
 sign < "$(cat cluster-id).csr" > "$(cat cluster-id).crt"
 interrupt initialize-cluster cluster
 observe 'cluster' cluster
-# A folder in place of Dave's public key stops the stage after two of the three registrations.
-mkdir dave.pem
+# Dave has brought his public key, and cannot sign without a terminal. That stops the stage after two of the three registrations.
+touch dave.pub
 observe 'admins stopped half way' admins
-rmdir dave.pem
+rm dave.pub
 observe 'admins' admins
 interrupt create-custom-key-store store
 observe 'store' store
@@ -80,6 +80,7 @@ cp "$SET_UP"/{carol,dave}.key .
 AT_REQUEST=disconnect-custom-key-store THEN='kill -TERM $RUNBOOK' observe 'move terminated' move
 grep "^$STORE is connected to $OLD" "$OUTPUT"
 interrupt disconnect-custom-key-store move
+export DELETE_CLUSTER=$OLD
 observe 'retire while the store is down' retire
 grep 'The stage move connects it' "$OUTPUT"
 PASSWORD_OF_ADMIN=mistyped observe 'move with a wrong password' move
@@ -147,6 +148,7 @@ LISTED=$(CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:$PASSWORD_OF_ADMIN cloudhsm-cli 
 echo "=> the other keys: $(jq -r '.data.matched_keys[].attributes["label"] | select(endswith("wanted"))' <<< "$LISTED" | xargs)"
 ADVICE=$(grep ' retire$' "$OUTPUT")
 : > "$REQUESTS"
+DELETE_CLUSTER=$(grep -o -m 1 'cluster-[a-z0-9]*' <<< "$ADVICE" | sed -n 1p)
 eval "$ADVICE"
 echo "=> the advised command: $(xargs < "$REQUESTS")"
 observe_store

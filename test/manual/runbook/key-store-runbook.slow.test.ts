@@ -1,6 +1,6 @@
 // @module-tag aws-cli
 // @module-tag jq
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -16,6 +16,7 @@ const TUTORIAL = 'docs/tutorials/a-key-store-runbook.md';
 const FILES = [
   'key-store-runbook.sh',
   'key-store-runbook-policy.json',
+  'runbook',
   'runbook.sh',
   'compare-clusters.sh',
 ];
@@ -34,7 +35,8 @@ function readOpening(): string {
  */
 async function rehearse(commands: string, before = ''): Promise<string> {
   const folder = temporaryDirectory();
-  for (const name of FILES) copyFileSync(packageFile(`docs/${name}`), join(folder, name));
+  for (const name of FILES)
+    cpSync(packageFile(`docs/${name}`), join(folder, name), { recursive: true });
   writeFileSync(join(folder, 'commands.sh'), commands);
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
   const script = `exec 2>&1\n${before}\n${readOpening()} -euo pipefail commands.sh`;

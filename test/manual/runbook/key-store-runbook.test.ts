@@ -1,25 +1,31 @@
-// What the runbook refuses before it sends a request. Its tools are stand-ins that note a call.
+// What the runbook refuses before it sends a request about a resource. Its tools are stand-ins that note a call.
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
+const ANSWER_IDENTITY = `#!/bin/sh
+[ "$1" != sts ] || exec echo "\${ACCOUNT:-111122223333} arn:aws:iam::111122223333:user/ann"`;
+
 /** @returns the exit code, the errors, and the files that it has left, which name the calls */
-function runBash(words: readonly string[], variables: NodeJS.ProcessEnv) {
+function runBash(
+  words: readonly string[],
+  variables: NodeJS.ProcessEnv,
+  cwd = temporaryDirectory(),
+) {
   const tools = temporaryDirectory();
   for (const name of ['aws', 'cloudhsm-cli', 'configure-cli', 'jq'])
-    writeFileSync(join(tools, name), `#!/bin/sh\ntouch ${name}-was-called\nexit 1\n`, {
+    writeFileSync(join(tools, name), `${ANSWER_IDENTITY}\ntouch ${name}-was-called\nexit 1\n`, {
       mode: 0o700,
     });
   const anchor = join(tools, 'anchor.crt');
   writeFileSync(anchor, '');
-  const cwd = temporaryDirectory();
   const PATH = `${tools}:${process.env['PATH']}`;
   const env = { PATH, AWS_REGION: 'us-east-1', CLUSTER_CA: anchor, ...variables };
   const { status, stderr } = spawnSync('bash', words, { cwd, env, encoding: 'utf8' });
-  return { status, stderr, files: readdirSync(cwd) };
+  return { status, stderr, files: readdirSync(cwd).filter((name) => name !== 'account-id') };
 }
 
 const runStages = (stages: string, variables: NodeJS.ProcessEnv) =>
@@ -96,18 +102,31 @@ test.each([
   expect(runBash(words, {})).toEqual({ status, stderr, files: [] });
 });
 
-test('it refuses to start beside a runbook.sh that cannot repeat requests', () => {
+test('a folder belongs to one account, and the printed command keeps the profile', () => {
   const cwd = temporaryDirectory();
-  copyFileSync(packageFile('docs/key-store-runbook.sh'), join(cwd, 'script.sh'));
-  for (const name of ['runbook.sh', 'compare-clusters.sh']) writeFileSync(join(cwd, name), '');
-  const env = { PATH: process.env['PATH'], AWS_REGION: 'us-east-1' };
-  const { status, stderr } = spawnSync('bash', ['script.sh', 'move'], { cwd, env });
-  expect(String(stderr)).toContain('runbook.sh is older');
-  expect(status).toBe(2);
+  const words = [packageFile('docs/key-store-runbook.sh'), 'restore'];
+  const first = runBash(words, { CLUSTER, AWS_PROFILE: 'my staging' }, cwd);
+  expect(first.stderr).toContain('  AWS_PROFILE=my\\ staging AWS_REGION=');
+  rmSync(join(cwd, 'aws-was-called'));
+  const stderr = expect.stringContaining('This folder belongs to the account 111122223333.');
+  const other = runBash(words, { CLUSTER, ACCOUNT: '444455556666' }, cwd);
+  expect(other).toEqual({ status: 2, stderr, files: [] });
+});
+
+test.each(['key-store-runbook.sh', 'compare-clusters.sh'])('%s asks for its folder', (name) => {
+  const copy = join(temporaryDirectory(), name);
+  copyFileSync(packageFile(`docs/${name}`), copy);
+  const stderr = expect.stringContaining('the folder runbook');
+  expect(runBash([copy, 'move'], {})).toEqual({ status: 2, stderr, files: [] });
 });
 
 // The store is reconnected in a trap, where bash 5.0 and earlier would return the trap's status.
 test('every return names its status', () => {
-  const script = readFileSync(packageFile('docs/key-store-runbook.sh'), 'utf8');
+  const parts = readdirSync(packageFile('docs/runbook')).filter(
+    (name) => !name.startsWith('compare-'),
+  );
+  const script = ['key-store-runbook.sh', ...parts.map((name) => `runbook/${name}`)]
+    .map((name) => readFileSync(packageFile(`docs/${name}`), 'utf8'))
+    .join('');
   expect(script.match(/.*\breturn *(?:;|$).*/gm)).toBeNull();
 });

@@ -1,6 +1,8 @@
 // A move to a cluster that lacks some of the key store's keys.
 // @module-tag aws-cli
 // @module-tag jq
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { findCommand, RunbookRehearsal, saying } from '../../support/manual/runbook-rehearsal.js';
 import { MANY_STEPS } from '../../support/step.js';
@@ -36,7 +38,11 @@ test('after a disaster, only GIVE_UP_KEYS lets the other keys move', MANY_STEPS,
 
   for (const zone of ['a', 'b']) await rehearsal.run(`hsm start ${zone} --cluster ${old}`);
   await expect.poll(() => rehearsal.run(`hsm list --cluster ${old}`)).toMatch(/ACTIVE[^]*ACTIVE/);
-  const retired = await rehearsal.runStages('retire', { GIVE_UP_KEYS, ACCEPT: GIVE_UP_KEYS });
+  const retired = await rehearsal.runStages('retire', {
+    GIVE_UP_KEYS,
+    ACCEPT: GIVE_UP_KEYS,
+    DELETE_CLUSTER: old,
+  });
   expect(retired).toMatchObject(saying(1, 'Missing: the material'));
 });
 
@@ -47,7 +53,7 @@ test("a key comes back from a retired cluster's backup before the move", MANY_ST
   const unrelated = await rehearsal.run('backup create');
   await rehearsal.run('key create --key-store shop --alias late');
   await rehearsal.run('backup create');
-  const retired = await rehearsal.runStages('move retire');
+  const retired = await rehearsal.runStages('move retire', { DELETE_CLUSTER: old });
   expect(retired).toMatchObject(saying(0, `${old} is deleted`));
   await rehearsal.shell(findCommand(retired.output, 'aws cloudhsmv2 modify-backup-attributes'));
 
@@ -65,5 +71,47 @@ test("a key comes back from a retired cluster's backup before the move", MANY_ST
   expect(recovered).toContain(`No backup of ${third}`);
   expect(await rehearsal.runStages('move')).toMatchObject(saying(0, `connected to ${third}`));
   await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
-  expect(await rehearsal.shell(findCommand(recovered, 'CLUSTER='))).toContain('is deleted');
+  const retire = findCommand(recovered, 'CLUSTER=');
+  const confirmed = `DELETE_CLUSTER=${/cluster-\w+/.exec(retire)![0]} ${retire}`;
+  expect(await rehearsal.shell(confirmed)).toContain('is deleted');
+});
+
+test(
+  'a key that may not be described blocks a move only without evidence',
+  MANY_STEPS,
+  async () => {
+    const rehearsal = await RunbookRehearsal.start();
+    const { old, restored } = await rehearsal.prepareMove();
+    const Statement = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 'kms:PutKeyPolicy',
+      Resource: '*',
+    };
+    await rehearsal.run(
+      `call CreateKey ${JSON.stringify({ Policy: JSON.stringify({ Statement }) })}`,
+    );
+    const change = (verb: string) =>
+      Promise.all(['a', 'b'].map((zone) => rehearsal.run(`hsm ${verb} ${zone} --cluster ${old}`)));
+
+    await change('kill');
+    expect(await rehearsal.runStages('move')).toMatchObject(saying(1, 'is in the store'));
+    await change('start');
+    await expect.poll(() => rehearsal.run(`hsm list --cluster ${old}`)).toMatch(/ACTIVE[^]*ACTIVE/);
+    expect(await rehearsal.runStages('move')).toMatchObject(saying(0, 'cannot be described'));
+    expect(await rehearsal.findWorkingCluster()).toBe(restored);
+  },
+);
+
+test('prepare reports a copy that has failed', MANY_STEPS, async () => {
+  const rehearsal = await RunbookRehearsal.start();
+  const { old } = await rehearsal.prepareMove();
+  const cli = await rehearsal.shell('command -v cloudhsm-cli');
+  const script = `#!/bin/sh\ncase "$*" in 'user replicate'*) exit 1 ;; esac\nexec '${cli}' "$@"`;
+  writeFileSync(join(rehearsal.folder, 'cloudhsm-cli'), script, { mode: 0o700 });
+  await rehearsal.shell(`CLOUDHSM_ROLE=admin CLOUDHSM_PIN="admin:$PASSWORD_OF_ADMIN" keyspan \
+    cloudhsm-cli user create --username erin --role crypto-user --password erin-signs \
+    --cluster-id ${old}`);
+  const outcome = await rehearsal.runStages('prepare');
+  expect(outcome).toMatchObject(saying(0, 'have FAILED: the crypto-user erin'));
 });

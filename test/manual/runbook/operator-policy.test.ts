@@ -1,5 +1,5 @@
 // The rehearsals send most requests as the operator. This also covers those that are only advised.
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 
@@ -16,8 +16,9 @@ function listActions(script: string): string[] {
   });
 }
 
-test.each(['key-store-runbook.sh', 'compare-clusters.sh'])('it allows all of %s', (script) => {
-  const actions = listActions(read(script));
+test('it allows all of the runbook and the comparison', () => {
+  const parts = readdirSync(packageFile('docs/runbook')).map((name) => `runbook/${name}`);
+  const actions = listActions(['key-store-runbook.sh', ...parts].map(read).join(''));
   expect(actions).toContain('kms:ListKeys');
   expect(allowed).toEqual(expect.arrayContaining(actions));
 });

@@ -11,6 +11,19 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
   await rehearsal.runStages('ca');
   await rehearsal.shell('mv issuing-ca.key offline.key');
 
+  await step('an unfit CA is named before an HSM is billed', async () => {
+    await rehearsal.shell(`openssl req -x509 -newkey rsa:2048 -nodes -keyout short.key -days 30 \
+      -subj /CN=short -out short.crt`);
+    for (const [CLUSTER_CA, text] of [
+      ['issuing-ca.crt', /issuing-ca is not valid.*self-signed root/],
+      ['short.crt', /short expires within 90 days/],
+    ] as const) {
+      const { code, output, requests } = await rehearsal.runStages('cluster', { CLUSTER_CA });
+      expect([code, output]).toEqual([2, expect.stringMatching(text)]);
+      expect(requests).not.toContain('create-hsm');
+    }
+  });
+
   await step('a long chain stops it only if a key store is to follow', async () => {
     await rehearsal.shell('cat customerCA.crt customerCA.crt > long.crt');
     for (const [stages, variables, text] of [
@@ -33,7 +46,7 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
     await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 3 });
     for (const [days, ALLOW_SHORT_CERTIFICATE, text] of [
       ['89', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
-      ['89', '', 'On AWS, the stage would stop here'],
+      ['89', '', 'set ALLOW_SHORT_CERTIFICATE=yes'],
       ['89', 'yes', error],
       ['90', 'no', error],
     ] as const) {
@@ -64,7 +77,7 @@ test('restore says how to make room at the quota, and deletes nothing', MANY_STE
   const rehearsal = await RunbookRehearsal.start();
   const CLUSTER = await rehearsal.run('cluster create --initialize --hsms 4');
   const stopped = await rehearsal.runStages('restore', { CLUSTER });
-  expect(stopped).toMatchObject(saying(2, '# restore\nIn all, this stage needs 3 HSMs'));
+  expect(stopped).toMatchObject(saying(2, 'In all, this stage needs 3 HSMs'));
   expect(stopped.requests).not.toContain('delete-hsm');
 
   await rehearsal.shell(findCommand(stopped.output, 'aws'));

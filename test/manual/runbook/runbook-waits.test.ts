@@ -1,5 +1,4 @@
 // The runbook's functions, with stand-ins for an AWS and a client that never finish.
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { outputIn } from '../../support/programs/installed-project.js';
@@ -75,13 +74,6 @@ test.each([
 ])("a wait leaves its caller's %s alone", async (_, setUp) => {
   const script = `${setUp}\nawait cluster-1 ACTIVE check; echo done`;
   expect(await runFunctions(script, { WAIT_TIMEOUT: '1' })).toContain('done');
-});
-
-test('both scripts that can run alone classify a request alike', () => {
-  const [first, second] = ['runbook.sh', 'compare-clusters.sh'].map((name) =>
-    /^runbook_classify\(\) \{$[^]*?^\}$/m.exec(readFileSync(packageFile(`docs/${name}`), 'utf8')),
-  );
-  expect(first[0]).toBe(second[0]);
 });
 
 test('a command is repeated although an earlier request of it was refused', async () => {

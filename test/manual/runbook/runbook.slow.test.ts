@@ -1,5 +1,5 @@
 // @module-tag aws-cli
-import { copyFileSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -28,8 +28,8 @@ function expectFirstDay(bothDays: string): void {
 
 test('the runbook and its second day pass the check and the review, as printed', async () => {
   const folder = temporaryDirectory();
-  for (const name of ['runbook.sh', 'second-day.sh'])
-    copyFileSync(packageFile(`docs/${name}`), join(folder, name));
+  for (const name of ['runbook', 'runbook.sh', 'second-day.sh'])
+    cpSync(packageFile(`docs/${name}`), join(folder, name), { recursive: true });
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}`, KEYSPAN_HOME: '' };
   const printed = await outputIn(folder, ['bash', '-ec', `exec 2>&1\n${SECOND_DAY.commands}`], env);
   expect(normalize(printed)).toMatch(outputPattern(SECOND_DAY.output));

@@ -57,7 +57,9 @@ describe.each(Object.entries(REASONS))('a replacement for %s', (_, reason) => {
 
   test('guards the move with the script, and ends by looking at the keys', async () => {
     const commands = joinCommands(await reviewWith(reason));
-    expect(existsSync(/^cp '?(.*compare-clusters.sh)/m.exec(commands)[1])).toBe(true);
+    expect(existsSync(/^cp -r .*runbook'? '?(.*compare-clusters.sh)/m.exec(commands)[1])).toBe(
+      true,
+    );
     expect(commands).toMatch(/--before-move[^]*MISSING.*update-custom[^]*bash compare-clusters.sh/);
     expect(commands).not.toMatch(/key list|\bfor /);
   });

@@ -19,7 +19,7 @@ export function fetchScript(plan: Plan, others: readonly string[] = []): void {
   const owners = users.filter(({ name, role }) => role === 'crypto-user' && name !== KMS_USER);
   const names = [admin?.name ?? 'admin', ...(isReplaced ? owners.map(({ name }) => name) : [])];
   plan.add('Fetch the script that compares clusters, which needs jq, and set these passwords.', [
-    sh`cp ${packageFile(`docs/${SCRIPT}`)} .`,
+    sh`cp -r ${packageFile('docs/runbook')} ${packageFile(`docs/${SCRIPT}`)} .`,
     ['export', ...names.map(namePassword), ...others].join(' '),
   ]);
 }
