@@ -1,11 +1,8 @@
 import { splitAtStatements } from '../core/errors/released-wording.js';
 import { line, printable } from '../core/text/printable-text.js';
 import { adviseOnCondition } from '../protocol/aws/condition-advice.js';
-import {
-  CREDENTIAL_ADVICE,
-  lacksKnownKey,
-  lacksValidSignature,
-} from '../protocol/aws/credential-advice.js';
+import { CREDENTIAL_ADVICE, lacksKnownKey } from '../protocol/aws/credential-advice.js';
+import { lacksPermission, mentionsDenial } from '../protocol/aws/denial-codes.js';
 import { warnOfKeyId } from '../protocol/aws/key-id-advice.js';
 import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 
@@ -17,14 +14,6 @@ export interface DeniedEntry {
   readonly code?: unknown;
   readonly denial?: DenialExplanation;
 }
-
-const NOT_AUTHORIZED = /AccessDenied|UnauthorizedOperation/;
-
-/** Whether an error code, or a whole line that contains one, may tell of a denial. */
-export const mentionsDenial = (text: string): boolean =>
-  NOT_AUTHORIZED.test(text) ||
-  lacksValidSignature(text) ||
-  /ExpiredToken|AuthenticationFailed/.test(text);
 
 const getCode = ({ errorCode, code = errorCode }: DeniedEntry): string =>
   typeof code === 'string' ? code : '';
@@ -42,7 +31,7 @@ export function explainEntry(entry: DeniedEntry, needsAdvice = lacksKnownKey): s
   if (denial) return formatDenial(denial);
   const message = typeof entry.errorMessage === 'string' ? [printable(entry.errorMessage)] : [];
   if (!isDenied(entry)) return message;
-  const advice = NOT_AUTHORIZED.test(getCode(entry))
+  const advice = lacksPermission(getCode(entry))
     ? 'This record does not say which statement would allow it.'
     : 'No statement can allow this request, because its credentials were refused.';
   return [...message, advice, ...(needsAdvice(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];

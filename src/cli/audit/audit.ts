@@ -15,8 +15,10 @@ import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { verifyChain, type ChainReport } from './audit-chain.js';
 import { parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
-import { explainEntry, isDenied, isFailure, mentionsDenial } from '../../terminal/denials.js';
-import { listKeyNames, listResourceNames } from './key-names.js';
+import { explainEntry, isDenied, isFailure } from '../../terminal/denials.js';
+import { listResourceNames } from '../../protocol/audit-record.js';
+import { mentionsDenial } from '../../protocol/aws/denial-codes.js';
+import { listKeyNames } from './key-names.js';
 import { isLostEnd } from './lost-end.js';
 import { OtherMachines } from './other-machines.js';
 

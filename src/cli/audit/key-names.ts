@@ -4,21 +4,8 @@ import { LogFiles } from '../../core/logs/log-files.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
 import type { Home } from '../../core/home-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
-import { parseEntry, type Entry } from '../../terminal/audit-line.js';
-
-/** Lists the resources that an entry mentions. */
-export function listResourceNames({
-  resources,
-  requestParameters,
-  resource,
-  target,
-  key,
-}: Entry): string[] {
-  const { keyId, targetKeyId, aliasName } = (requestParameters ?? {}) as Entry;
-  const listed = Array.isArray(resources) ? resources.map((one) => (one as Entry)['ARN']) : [];
-  const all: unknown[] = [...listed, keyId, targetKeyId, aliasName, resource, target, key];
-  return all.filter((name) => typeof name === 'string');
-}
+import { listResourceNames } from '../../protocol/audit-record.js';
+import { parseEntry } from '../../terminal/audit-line.js';
 
 /** Adds the key behind an alias, because most applications name a key by its id or ARN. */
 export async function listKeyNames(home: Home, given: string): Promise<string[]> {

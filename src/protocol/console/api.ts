@@ -5,6 +5,7 @@ import { REGION } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { keyReference } from '../hsm/key-schemas.js';
 import { action, returns, type JsonParams, type Results } from '../action.js';
+import type { AuditRecord } from '../audit-record.js';
 import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
 import { APPLICATION_VIEWS } from './application-views.js';
 import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
@@ -15,6 +16,8 @@ import { USER_VIEWS } from './user-views.js';
 
 const cluster = text({ max: 64 });
 const pem = text({ max: LIMITS.trust_anchor_max_bytes });
+/** empty to keep all records */
+const auditFilter = orElse(text({ min: 0, max: 2_048 }), '');
 
 /** The actions that only the console has. Its pages may call all of them. */
 export const CONSOLE_VIEWS = {
@@ -24,7 +27,14 @@ export const CONSOLE_VIEWS = {
   /** the newest matching records of the audit log */
   AuditSearch: action(
     object({
-      text: orElse(text({ min: 0, max: 256 }), ''),
+      /** words, each of which may occur anywhere in the record */
+      text: auditFilter,
+      /** an id or an ARN; or an alias, which also stands for the key that it points to now */
+      key: auditFilter,
+      action: auditFilter,
+      /** an ARN, or its last part, such as `role/billing`. A role stands for all its sessions */
+      caller: auditFilter,
+      deniedOnly: orElse(flag, false),
       errorsOnly: orElse(flag, false),
       withoutLoad: orElse(flag, false),
       /** only records with a higher sequence number */
@@ -70,9 +80,7 @@ export type ViewResults = Results<typeof CONSOLE_VIEWS>;
 
 export interface AuditPage {
   /** newest first */
-  readonly records: readonly Readonly<Record<string, unknown>>[];
-  /** the present aliases of the keys that the records name, by ARN */
-  readonly aliases: Readonly<Record<string, readonly string[]>>;
+  readonly records: readonly AuditRecord[];
   /** the sequence number of the newest record of the log, whether or not it matches */
   readonly newest: number;
   /** the number of older records that were asked for but not searched */

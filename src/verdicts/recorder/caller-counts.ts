@@ -1,5 +1,6 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { LIMITS } from '../../core/limits.js';
+import { lacksPermission } from '../../protocol/aws/denial-codes.js';
 import { DIRECT_USER_AGENT, SET_UP_USER_AGENT } from '../../protocol/keyspan/key-actions.js';
 import { OTHERS, type CallerCounts } from '../../protocol/keyspan/record.js';
 
@@ -15,9 +16,7 @@ export const isSetUp = ({ door, caller: { origin } }: ApiCallEvent): boolean =>
     : origin?.userAgent === SET_UP_USER_AGENT || origin?.isSetUp === true;
 
 export const isDenied = ({ code, detail }: ApiCallEvent): boolean =>
-  code !== undefined &&
-  /AccessDenied|UnauthorizedOperation/.test(code) &&
-  detail?.kind !== 'injected';
+  code !== undefined && lacksPermission(code) && detail?.kind !== 'injected';
 
 /** Once a list is full, all new names share one entry. */
 export const findPlace = (

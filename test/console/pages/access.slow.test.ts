@@ -20,7 +20,7 @@ test('a denial is found in the audit log, understood and fixed', async () => {
     scene.run(`keyspan call Encrypt '${request}' --as role/billing`);
   await tab.go('audit');
   await tab.field('Only errors and denials').check();
-  await tab.field('Filter').fill('BILLING encrypt alias/ord');
+  await tab.field('Text anywhere in a record').fill('BILLING encrypt alias/ord');
   await tab.sees('No record matches');
   await expect(encrypt()).rejects.toThrow('AccessDeniedException');
   await tab.comeBack();
@@ -80,7 +80,7 @@ test('Access takes an alias without alias/', async () => {
 test('the audit log marks a request that AWS would refuse', async () => {
   await run('keyspan key create --user arn:aws:iam::123456789012:role/absent');
   await tab.go('audit');
-  await tab.field('Filter').fill('awsWouldRefuse absent');
+  await tab.field('Text anywhere in a record').fill('awsWouldRefuse absent');
   await tab.sees(/^AWS would refuse$/, tab.panel('Records'));
   await tab.page
     .getByRole('button', { name: /\d CreateKey$/ })

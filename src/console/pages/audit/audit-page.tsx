@@ -1,25 +1,74 @@
 import { useState } from 'preact/hooks';
 import { sortRows } from '../../../core/text/list-order.js';
 import { CopyButton } from '../components/command.js';
-import { Checkbox, TextField } from '../components/fields.js';
 import { HsmName } from '../components/hsm-name.js';
 import { CodeBlock, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
+import { LiveMark } from '../components/live-mark.js';
 import { Mark } from '../components/status.js';
 import { Table, type Column } from '../components/table.js';
 import { formatDate, formatTime, plural } from '../state/format.js';
 import { readOrder } from '../state/list-view.js';
-import { link, params, setParams } from '../state/route.js';
-import { useAuditFeed, type FeedRow } from './audit-feed.js';
+import { link } from '../state/route.js';
+import { countSkipped, useAuditFeed, type FeedRow } from './audit-feed.js';
+import { Filters, readSearch } from './filters.js';
 
 export function AuditPage() {
-  const { text = '', errors, load } = params.value;
   const [isPaused, setPaused] = useState(false);
+  const [feed, searchAgain] = useAuditFeed(readSearch(), isPaused);
+  const { rows, hasOlder, isSampling, error } = feed;
+  const skipped = countSkipped(feed);
+  const sampling = isSampling
+    ? 'Sampling: records arrive too fast to show all'
+    : skipped > 0 && 'Records are missing';
+  const resume = (): void => {
+    setPaused(false);
+    searchAgain();
+  };
+  return (
+    <Page
+      title="Audit log"
+      badge={<LiveMark isPaused={isPaused} sampling={sampling} hasFailed={error !== undefined} />}
+      summary={
+        <>
+          Every request and event, newest first. <code>keyspan audit tail -f</code> follows the same
+          log. Failed PKCS #11 calls are in{' '}
+          <a href={link('trace', { view: 'refusals' })}>the trace</a>.
+        </>
+      }
+      actions={
+        <button type="button" onClick={isPaused ? resume : () => setPaused(true)}>
+          {isPaused ? 'Resume' : 'Pause'}
+        </button>
+      }
+    >
+      <Filters />
+      <ErrorNotice error={error} />
+      {skipped > 0 && (
+        <Notice tone="warn">
+          <div class="row">
+            The list has skipped {plural(skipped, 'record')}, so matches may be missing.
+            <button type="button" onClick={searchAgain}>
+              Search again
+            </button>
+          </div>
+        </Notice>
+      )}
+      {rows && <Records rows={rows} hasOlder={hasOlder} onOpen={() => setPaused(true)} />}
+    </Page>
+  );
+}
+
+interface RecordsProps {
+  readonly rows: readonly FeedRow[];
+  readonly hasOlder: boolean | undefined;
+  readonly onOpen: () => void;
+}
+
+function Records({ rows, hasOlder, onOpen }: RecordsProps) {
   const [opened, setOpened] = useState<number>();
-  const search = { text, errorsOnly: Boolean(errors), withoutLoad: !load };
-  const { rows, hasOlder, isSampling, error } = useAuditFeed(search, isPaused);
   const toggle = ({ sequence }: FeedRow): void => {
     // new records would push the opened one out of sight
-    if (opened !== sequence) setPaused(true);
+    if (opened !== sequence) onOpen();
     setOpened(opened === sequence ? undefined : sequence);
   };
   const columns = listColumns(opened, toggle);
@@ -32,80 +81,26 @@ export function AuditPage() {
       isNewestFirst &&
       Boolean(row.gap) && <span class="muted">{plural(row.gap ?? 0, 'record')} skipped here</span>
     );
-  const count = plural(rows?.length ?? 0, 'record');
+  const count = plural(rows.length, 'record');
   return (
-    <Page
-      title="Audit log"
-      badge={<FeedState isPaused={isPaused} isSampling={isSampling ?? false} />}
-      summary={
-        <>
-          Every request and event, newest first. <code>keyspan audit tail -f</code> follows the same
-          log. Failed PKCS #11 calls are in{' '}
-          <a href={link('trace', { view: 'refusals' })}>the trace</a>.
-        </>
-      }
-      actions={
-        <button type="button" onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Resume' : 'Pause'}
-        </button>
-      }
+    <Panel
+      title="Records"
+      aside={hasOlder ? `${count}, from the newest part of the log` : count}
+      flush
     >
-      <Filters />
-      <ErrorNotice error={error} />
-      {rows && (
-        <Panel
-          title="Records"
-          aside={hasOlder ? `${count}, from the newest part of the log` : count}
-          flush
-        >
-          {rows.length > 0 ? (
-            <Table
-              label="Audit records"
-              columns={columns}
-              order={order}
-              rows={sortRows(rows, (row) => order.column?.value?.(row), order.isDescending)}
-              rowKey={({ sequence }) => String(sequence)}
-              below={below}
-            />
-          ) : (
-            <Empty title="No record matches">
-              Matching records appear here as they are written.
-            </Empty>
-          )}
-        </Panel>
+      {rows.length > 0 ? (
+        <Table
+          label="Audit records"
+          columns={columns}
+          order={order}
+          rows={sortRows(rows, (row) => order.column?.value?.(row), order.isDescending)}
+          rowKey={({ sequence }) => String(sequence)}
+          below={below}
+        />
+      ) : (
+        <Empty title="No record matches">Matching records appear here as they are written.</Empty>
       )}
-    </Page>
-  );
-}
-
-function FeedState({ isPaused, isSampling }: { isPaused: boolean; isSampling: boolean }) {
-  if (isPaused) return <Mark tone="paused">Paused</Mark>;
-  if (isSampling) return <Mark tone="warn">Sampling: records arrive too fast to show all</Mark>;
-  return <Mark tone="ok">Live</Mark>;
-}
-
-function Filters() {
-  const { text = '', errors, load } = params.value;
-  return (
-    <div class="toolbar">
-      <TextField
-        label="Filter"
-        type="search"
-        placeholder="Words of a record: action, caller, key or alias, HSM"
-        value={text}
-        onInput={(value) => setParams({ text: value })}
-      />
-      <Checkbox
-        label="Only errors and denials"
-        checked={Boolean(errors)}
-        onChange={(on) => setParams({ errors: on ? 'only' : '' })}
-      />
-      <Checkbox
-        label="Include generated load"
-        checked={Boolean(load)}
-        onChange={(on) => setParams({ load: on ? 'shown' : '' })}
-      />
-    </div>
+    </Panel>
   );
 }
 

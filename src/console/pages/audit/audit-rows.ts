@@ -1,9 +1,12 @@
 import { shortenArn } from '../../../core/arn.js';
 import { readS3Denial } from '../../../core/errors/released-wording.js';
-import type { AuditPage } from '../../../protocol/console/api.js';
+import {
+  listActionNames,
+  listCallerNames,
+  readErrorCode,
+  type AuditRecord,
+} from '../../../protocol/audit-record.js';
 import { link } from '../state/route.js';
-
-type AuditRecord = AuditPage['records'][number];
 
 /** A record in the words of the table. */
 export interface AuditRow {
@@ -11,7 +14,7 @@ export interface AuditRow {
   readonly time: string;
   readonly caller: string;
   readonly action: string;
-  /** a key is named by its alias, if it has one */
+  /** a key is named by an alias only if the request used that alias */
   readonly resource: string;
   readonly error: string | undefined;
   /** why it failed */
@@ -26,13 +29,13 @@ export interface AuditRow {
 
 /** The fields that are read from a record in CloudTrail's format. */
 interface CallRecord {
-  readonly sequence: number;
   readonly eventTime: string;
   readonly eventSource: string;
   readonly eventName: string;
-  readonly userIdentity: { readonly arn?: string; readonly invokedBy?: string };
+  readonly userIdentity: { readonly arn?: string };
   readonly resources?: readonly { readonly ARN: string }[];
   readonly requestParameters?: {
+    readonly keyId?: string;
     readonly customKeyStoreId?: string;
     readonly encryptionContext?: Readonly<Record<string, string>>;
   } | null;
@@ -46,12 +49,19 @@ interface CallRecord {
   };
 }
 
-type NameResource = (arn: string) => string;
+/** The part of a row that is read differently from a request and from an event. */
+type Particulars = Omit<AuditRow, 'sequence' | 'caller' | 'action' | 'error' | 'record'>;
 
-export function toRow(record: AuditRecord, aliases: AuditPage['aliases']): AuditRow {
-  const name: NameResource = (arn) => aliases[arn]?.[0] ?? shortenArn(arn);
-  return 'eventName' in record ? describeCall(record, name) : describeEvent(record, name);
-}
+export const toRow = (record: AuditRecord): AuditRow => ({
+  sequence: Number(record['sequence']),
+  caller: shortenArn(listCallerNames(record)[0] ?? ''),
+  action: listActionNames(record)[0] ?? '',
+  error: readErrorCode(record),
+  record,
+  ...('eventName' in record
+    ? describeCall(record as unknown as CallRecord)
+    : describeEvent(record)),
+});
 
 /** Returns the address at which the Access page asks what a denied request asked. */
 function linkToExplanation(call: CallRecord): string | undefined {
@@ -71,43 +81,30 @@ function linkToExplanation(call: CallRecord): string | undefined {
   });
 }
 
-function describeCall(record: AuditRecord, name: NameResource): AuditRow {
-  const call = record as unknown as CallRecord;
-  const { arn, invokedBy = 'unknown' } = call.userIdentity;
+function nameResource({ requestParameters, resources }: CallRecord): string {
+  const { keyId, customKeyStoreId } = requestParameters ?? {};
+  if (keyId?.includes('alias/')) return shortenArn(keyId);
+  return shortenArn(resources?.at(-1)?.ARN ?? keyId ?? customKeyStoreId ?? '');
+}
+
+function describeCall(call: CallRecord): Particulars {
   const { hsm, reason, denial, awsWouldRefuse } = call.additionalEventData ?? {};
   return {
-    sequence: call.sequence,
     time: call.eventTime,
-    caller: shortenArn(arn ?? invokedBy),
-    action: call.eventName,
-    resource: name(call.resources?.at(-1)?.ARN ?? call.requestParameters?.customKeyStoreId ?? ''),
-    error: call.errorCode,
+    resource: nameResource(call),
     reason: denial?.reason ?? reason ?? call.errorMessage,
     awsWouldRefuse: awsWouldRefuse?.map(({ subject }) => subject).join(', and '),
     hsm,
     explanation: linkToExplanation(call),
-    record,
   };
 }
 
 /** Describes one of Keyspan's own events, such as `hsm.state` or `operator.action`. */
-function describeEvent(record: AuditRecord, name: NameResource): AuditRow {
+function describeEvent(record: AuditRecord): Particulars {
   const fields = record as Readonly<Record<string, string | undefined>>;
-  const { event = '', time = '', principal, user, action, step, to, code, reason, hsm } = fields;
+  const { event, time = '', action, reason, hsm } = fields;
   const { resource, target, key, cluster, token } = fields;
-  const caller = event === 'operator.action' ? 'operator' : (principal ?? user ?? '');
-  const subject = name(resource ?? target ?? key ?? cluster ?? token ?? '');
-  // the action itself has a record of its own, so this one is told apart from it
+  const subject = shortenArn(resource ?? target ?? key ?? cluster ?? token ?? '');
   const isButton = event === 'console.action';
-  return {
-    sequence: Number(record['sequence']),
-    time,
-    caller: shortenArn(caller),
-    action: isButton ? event : (action ?? `${event} ${step ?? to ?? ''}`.trim()),
-    resource: isButton ? `${action} ${subject}` : subject,
-    error: code,
-    reason,
-    hsm,
-    record,
-  };
+  return { time, resource: isButton ? `${action} ${subject}` : subject, reason, hsm };
 }
