@@ -47,6 +47,8 @@ export const IAM_LIMITS = {
   record_file_max_bytes: 256 << 20,
   /** the callers, the denials and the gaps that one record lists */
   record_entries_max: 100,
+  /** the resources and reasons that a record lists for the denials of one action to one caller */
+  record_denials_per_action_max: 20,
   /** combinations of an action, an error and a caller that a record names */
   record_failures_max: 500,
   /** the combinations of an action and a resource that `keyspan permissions` records in one run */

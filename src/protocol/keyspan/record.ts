@@ -2,6 +2,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
 import { flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
+import type { Denial } from './denial.js';
 import { drillRequest, type DrillObservation } from './drill/drill.js';
 import { CHECK_TARGETS, type CheckReport } from './pkcs11-trace.js';
 import type { RequestReport } from './request-check.js';
@@ -118,16 +119,6 @@ export interface ProgramSelection {
   readonly silent: readonly string[];
   /** the other programs that made calls */
   readonly ignored: readonly string[];
-}
-
-/** The requests of one caller for one action that a policy did not allow. */
-export interface Denial {
-  readonly action: string;
-  readonly caller: string;
-  /** of the first request, as is the reason */
-  readonly resource?: string | undefined;
-  readonly reason: string;
-  readonly count: number;
 }
 
 /** Something that Keyspan knows it could not judge. */

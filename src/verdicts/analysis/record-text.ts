@@ -1,7 +1,8 @@
 // The gaps and denials of a record, in the words that every verdict and every format uses. Pure.
 import { shortenArn } from '../../core/arn.js';
 import { line } from '../../core/text/printable-text.js';
-import type { Denial, Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
+import type { Denial } from '../../protocol/keyspan/denial.js';
+import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 
 export const count = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? '' : 's'}`;

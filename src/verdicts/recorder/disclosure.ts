@@ -5,7 +5,12 @@
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
 import { LIMITS } from '../../core/limits.js';
-import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
+import type {
+  DenialExplanation,
+  PolicyCondition,
+  PolicyFix,
+} from '../../protocol/aws/policy-explanation.js';
+import { WITHHELD_VALUE, type Denial, type DenialRemedy } from '../../protocol/keyspan/denial.js';
 import type { Permission, Use } from './permissions/permission-set.js';
 
 /** What has allowed a permission. */
@@ -19,9 +24,47 @@ export const discloseReason = ({ reason, reasonWithoutValues }: DenialExplanatio
   reasonWithoutValues ?? reason;
 
 /** Without an explanation, it has what the caller was told. */
-export function discloseDenial({ denial, message = '', resource }: ApiCallEvent) {
-  const reason = denial ? discloseReason(denial as DenialExplanation) : message;
-  return { resource: shortenName(resource), reason: shortenName(reason) ?? '' };
+export function discloseDenial(
+  event: ApiCallEvent,
+): Pick<Denial, 'resource' | 'reason' | 'remedy'> {
+  const denial = event.denial as DenialExplanation | undefined;
+  return {
+    resource: shortenName(event.resource),
+    reason: shortenName(denial ? discloseReason(denial) : event.message) ?? '',
+    remedy: denial && discloseRemedy(denial),
+  };
+}
+
+const discloseRemedy = ({
+  fixes,
+  failsOnCondition,
+  failsOnGrant,
+}: DenialExplanation): DenialRemedy => ({
+  fixes: fixes.map(discloseFix),
+  ...(failsOnCondition && { failsOnCondition }),
+  ...(failsOnGrant && { failsOnGrant }),
+});
+
+function discloseFix(fix: PolicyFix): PolicyFix {
+  const { Condition } = fix.statement;
+  if (!Condition) return fix;
+  return { ...fix, statement: { ...fix.statement, Condition: withholdValues(Condition) } };
+}
+
+/** The condition keys whose values are names of keys. */
+const ALIAS_KEYS = /^kms:(?:ResourceAliases|RequestAlias)$/i;
+
+function withholdValues(condition: PolicyCondition): PolicyCondition {
+  const withhold = (values: PolicyCondition[string]) =>
+    Object.fromEntries(
+      Object.entries(values).map(([key, value]) => [
+        key,
+        ALIAS_KEYS.test(key) ? value : WITHHELD_VALUE,
+      ]),
+    );
+  return Object.fromEntries(
+    Object.entries(condition).map(([operator, values]) => [operator, withhold(values)]),
+  );
 }
 
 export function discloseUse(

@@ -11,14 +11,9 @@ import { FindingList } from '../../pkcs11/check/finding-list.js';
 import { lacksValidSignature } from '../../protocol/aws/credential-advice.js';
 import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
+import type { Denial } from '../../protocol/keyspan/denial.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
-import {
-  OTHERS,
-  OWN_PROGRAM,
-  UNKNOWN_CALLER,
-  type Denial,
-  type Gap,
-} from '../../protocol/keyspan/record.js';
+import { OTHERS, OWN_PROGRAM, UNKNOWN_CALLER, type Gap } from '../../protocol/keyspan/record.js';
 import type {
   CheckedRequest,
   FailedRequests,
@@ -28,7 +23,6 @@ import type {
 import type { RunningTests } from './running-tests.js';
 import {
   CallerCounter,
-  findCallerPlace,
   findPlace,
   INTERNAL,
   isDenied,
@@ -36,7 +30,8 @@ import {
   joinSessions,
   nameAction,
 } from './caller-counts.js';
-import { discloseDenial, shortenName } from './disclosure.js';
+import { DenialList } from './denial-list.js';
+import { shortenName } from './disclosure.js';
 import { lacksWait, MissingWaits } from './missing-waits.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
@@ -71,7 +66,7 @@ export class RequestLog implements CallWatcher {
   readonly #callers = new CallerCounter();
   /** the ids of the newest requests of the programs that `--program` leaves out */
   readonly #ignored = new BoundedMap<true>(IGNORED_MAX);
-  readonly #denials = new Map<string, Denial>();
+  readonly #denials = new DenialList();
   readonly #failures = new Map<string, FailedRequests>();
   /** the ids of those failures. Each set has its own limit, so neither crowds out the other */
   readonly #failureIds = { keyless: new Set<string>(), others: new Set<string>() };
@@ -83,7 +78,6 @@ export class RequestLog implements CallWatcher {
   readonly #callersOfFindings = new Map<string, Set<string>>();
   /** the sum of the sizes of those sets */
   #namedCallers = 0;
-  #unlistedDenials = 0;
   #failed = 0;
   #setUp = 0;
 
@@ -109,7 +103,7 @@ export class RequestLog implements CallWatcher {
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
-    const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#unlistedDenials);
+    const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#denials.unlisted);
     const outcomes = this.#failures.size + this.#answered.size + this.#waits.changes;
     return entries + gaps + this.#namedCallers + outcomes;
   }
@@ -131,14 +125,14 @@ export class RequestLog implements CallWatcher {
   }
 
   get denials(): Denial[] {
-    return [...this.#denials.values()];
+    return this.#denials.entries;
   }
 
   get gaps(): Gap[] {
     const unserved = [...this.#unserved].map(([subject, count]): Gap => {
       return { kind: 'unserved-request', subject, count };
     });
-    return [...unserved, { kind: 'unlisted-denials', subject: '', count: this.#unlistedDenials }];
+    return [...unserved, { kind: 'unlisted-denials', subject: '', count: this.#denials.unlisted }];
   }
 
   /** Whether `--program` leaves out a request that has arrived over the network. */
@@ -207,7 +201,7 @@ export class RequestLog implements CallWatcher {
       else this.#answered.add(findPlace(this.#answered, joinSessions(caller)));
       if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
-      if (isDenied(event)) this.#addDenial(event);
+      if (isDenied(event)) this.#denials.add(event);
       if (error && !refusedBreach) this.#failed += 1;
       if (error && lacksWait(event)) {
         const test = this.#findTest(event);
@@ -236,22 +230,6 @@ export class RequestLog implements CallWatcher {
     const id = JSON.stringify(entry);
     ids.add(id);
     this.#failures.set(id, { ...entry, count: (this.#failures.get(id)?.count ?? 0) + 1 });
-  }
-
-  #addDenial(event: ApiCallEvent): void {
-    const [action, caller] = [nameAction(event), event.caller.principal.arn];
-    const place = findCallerPlace(this.#denials, `${action} ${caller}`);
-    if (place === OTHERS) {
-      this.#unlistedDenials += 1;
-      return;
-    }
-    const known = this.#denials.get(place) ?? {
-      action,
-      caller: place.slice(`${action} `.length),
-      ...discloseDenial(event),
-      count: 0,
-    };
-    this.#denials.set(place, { ...known, count: known.count + 1 });
   }
 
   #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {

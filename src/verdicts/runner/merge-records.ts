@@ -1,6 +1,7 @@
 // Adds the records of a command's other installations to that of its own. Pure.
 import { sum, sumCounts, type Counts } from '../../core/counts.js';
 import { LIMITS } from '../../core/limits.js';
+import { toDenialId } from '../../protocol/keyspan/denial.js';
 import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill/drill.js';
 import { toSiteId } from '../../protocol/keyspan/drill/drill-sites.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
@@ -57,7 +58,7 @@ export function mergeRecords(all: Parts<RunRecord>): RunRecord {
     callersOfFindings: mergeLists(all.map((one) => one.callersOfFindings)),
     denials: mergeEntries(
       all.flatMap((one) => one.denials),
-      ({ action, caller }) => `${action} ${caller}`,
+      toDenialId,
     ),
     gaps: mergeGaps(all.flatMap((one) => one.gaps)),
     running: unite(all.map((one) => one.running)),

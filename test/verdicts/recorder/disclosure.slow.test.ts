@@ -49,6 +49,14 @@ beforeAll(async () => {
     { name: 'almost', policies: own(ALMOST, allow('sts:*')) },
     { name: 'denied', policies: own(allow('*'), DENY) },
     { name: 'allowed', policies: own(allow('*')) },
+    {
+      name: 'narrow',
+      policies: own(
+        allow('kms:Decrypt', {
+          Condition: { StringNotEquals: { 'aws:UserAgent': `${MARK}-other` } },
+        }),
+      ),
+    },
     { name: 'vendor', trust },
   ];
   const seed = daemon.writeSeed({
@@ -110,11 +118,12 @@ async function sendMarkedRequests(role: string): Promise<void> {
 
 test('a record names conditions, and has none of the values of requests and policies', async () => {
   await new S3(config).createBucket({ Bucket: 'bucket' });
-  for (const role of ['almost', 'denied', 'allowed']) await sendMarkedRequests(role);
+  for (const role of ['almost', 'denied', 'allowed', 'narrow']) await sendMarkedRequests(role);
   const { record } = await callOperator(daemon.home, 'OwnRecordRead');
   const reasons = record.denials.map(({ reason }) => reason).join();
   for (const name of ['sts:ExternalId', 'kms:EncryptionContext:tenant', 'explicitly denies'])
     expect(reasons).toContain(name);
+  expect(JSON.stringify(record.denials)).toContain('"aws:UserAgent":"VALUE"');
   expect(record.requests.notes.map(({ rule }) => rule)).toEqual(
     expect.arrayContaining(['unknown-variable', 'condition-partition', 'via-service-suffix']),
   );

@@ -6,6 +6,7 @@ import { isFatal } from '../../../src/verdicts/analysis/record-text.js';
 import { RequestLog } from '../../../src/verdicts/recorder/request-log.js';
 import { RunningTests } from '../../../src/verdicts/recorder/running-tests.js';
 import { selectCaller } from '../../../src/verdicts/report/one-caller.js';
+import { mergeRecords } from '../../../src/verdicts/runner/merge-records.js';
 
 const toSession = (role, name) => `arn:aws:sts::123456789012:assumed-role/${role}/${name}`;
 
@@ -40,6 +41,39 @@ test('too many roles leave gaps, and no denial is blamed on another caller', () 
   expect(whole.gaps).toEqual([{ kind: 'unlisted-denials', subject: '', count: 50 }]);
   expect(whole.gaps.some(isFatal)).toBe(false);
   expect(selectCaller(whole, 'role/role-150').gaps.some(isFatal)).toBe(true);
+});
+
+function recordDenials(...denied: (readonly [resource: string, reason: string])[]) {
+  const log = new RequestLog(new RunningTests(), undefined);
+  const caller = { principal: { arn: toSession('app', 'one') } };
+  const request = { door: 'aws', service: 'kms', action: 'Sign', caller };
+  for (const [resource, message] of denied)
+    log.noteRequest({ ...request, code: 'AccessDeniedException', resource, message });
+  return {
+    requests: log.report,
+    callersOfFindings: {},
+    denials: log.denials,
+    gaps: log.gaps,
+    running: [],
+  };
+}
+
+test('denials of different keys or reasons stay apart, also in merged records', () => {
+  const one = recordDenials(['a', 'no Allow'], ['b', 'a Deny'], ['b', 'a Deny']);
+  const other = recordDenials(['b', 'no Allow'], ['b', 'a Deny']);
+  expect(one.denials.map(({ count }) => count)).toEqual([1, 2]);
+  expect(mergeRecords([one, other]).denials).toMatchObject([
+    { resource: 'a', reason: 'no Allow', count: 1 },
+    { resource: 'b', reason: 'a Deny', count: 3 },
+    { resource: 'b', reason: 'no Allow', count: 1 },
+  ]);
+});
+
+test('one action on many resources does not fill the list of denials', () => {
+  const max = LIMITS.record_denials_per_action_max;
+  const { denials, gaps } = recordDenials(...repeat(max + 3, (at) => [`key-${at}`, 'a Deny']));
+  expect(denials).toHaveLength(max);
+  expect(gaps).toEqual([{ kind: 'unlisted-denials', subject: '', count: 3 }]);
 });
 
 const UNSIGNED = 'MissingAuthenticationTokenException';

@@ -1,5 +1,5 @@
 import { shortenArn } from '../../../core/arn.js';
-import type { Denial, RecordSummary } from '../../../protocol/keyspan/record.js';
+import type { RecordSummary } from '../../../protocol/keyspan/record.js';
 import { describeSighting, type WasteNote } from '../../../protocol/keyspan/waste.js';
 import { ActionButton } from '../components/action-button.js';
 import { CheckFindings } from '../components/check-findings.js';
@@ -10,14 +10,7 @@ import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
 import { useQuery, type Query } from '../state/query.js';
 import { OtherMachines } from '../tokens/other-machines.js';
-
-const DENIALS: readonly Column<Denial>[] = [
-  { title: 'Action', class: 'mono', cell: ({ action }) => action },
-  { title: 'Caller', class: 'wide', cell: ({ caller }) => shortenArn(caller) },
-  { title: 'Resource', class: 'wide', cell: ({ resource }) => resource && shortenArn(resource) },
-  { title: 'Why', class: 'fill wrap', cell: ({ reason }) => reason },
-  { title: 'Times', class: 'wide end', cell: ({ count }) => count },
-];
+import { Denials } from './denials.js';
 
 const WASTE: readonly Column<WasteNote>[] = [
   { title: 'Habit', class: 'wrap', cell: ({ subject }) => subject },
@@ -89,16 +82,7 @@ function Findings({ record, gaps, hasSeen, obstacle }: RecordSummary) {
           Not judged: {text}
         </Notice>
       ))}
-      {denials.length > 0 && (
-        <Panel title="Denied by a policy" flush>
-          <Table
-            label="Denials"
-            columns={DENIALS}
-            rows={denials}
-            rowKey={({ action, caller }) => `${action} ${caller}`}
-          />
-        </Panel>
-      )}
+      {denials.length > 0 && <Denials denials={denials} />}
     </>
   );
 }
