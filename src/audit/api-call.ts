@@ -74,6 +74,8 @@ export interface ApiCallEvent {
   readonly resource?: string | undefined;
   /** the ARN of the key, if the resource is an alias */
   readonly key?: string | undefined;
+  /** the id of the cluster that the request names, even if the request is invalid; not recorded */
+  readonly cluster?: string | undefined;
   /** the error and its message; absent after a success */
   readonly code?: string | undefined;
   readonly message?: string | undefined;

@@ -74,6 +74,8 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
   readonly nameError?: ((code: string) => string) | undefined;
   /** an explanation that appears only in the audit line */
   readonly reason?: ((error: KeyspanError, request: R) => string | undefined) | undefined;
+  /** the cluster that a request names. The parameters have not been validated */
+  readonly findCluster?: ((params: unknown) => string | undefined) | undefined;
   /** Called with the number of the audit record after it was written. */
   readonly recorded?: ((request: R, record: number, arrival: Arrival<C, R>) => void) | undefined;
 }
@@ -204,6 +206,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       answer: answer as ApiCallEvent['answer'],
       resource: request?.resource,
       key: request?.key,
+      cluster: steps.findCluster?.(arrival.params),
       recipient: request?.recipient,
       keyStore: call.keyStore,
       newBackingKeyId: call.newBackingKeyId,

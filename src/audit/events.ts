@@ -171,7 +171,7 @@ export type WatchedRequest = Partial<
   >
 > &
   Pick<CompletedRequest, 'requestId' | 'action'> & {
-    /** known for a PKCS #11 call in a session, even if no HSM took part */
+    /** of a PKCS #11 session, or the one that a request names, even if no HSM took part */
     readonly cluster?: string | undefined;
   };
 

@@ -66,10 +66,17 @@ export const cloudHsmService = (options: CloudHsmParts & AuditOptions): AwsOpera
       authorize: (request) => authorize(options, request),
       run: (request) => attempt(options, request),
       publicError: cloudHsmError,
+      findCluster,
       reason: (error, { parsed }) => parsed.reason?.(error, parsed.params),
     },
     options,
   );
+
+function findCluster(params: unknown): string | undefined {
+  const { ClusterId, ResourceId } = (params ?? {}) as Readonly<Record<string, unknown>>;
+  const id = ClusterId ?? ResourceId;
+  return typeof id === 'string' && id.startsWith('cluster-') ? id : undefined;
+}
 
 function attempt(parts: CloudHsmParts, { parsed, caller, call }: Request): Promise<object> {
   const run = (): Promise<object> => parsed.run(parts, parsed.params, caller, call);

@@ -13,7 +13,7 @@ import type { AwsCaller, AwsOperations } from './service.js';
 /** The steps that each AWS service defines. */
 export interface OperationSteps<R extends ServiceRequest> extends Pick<
   ServiceSteps<AwsCaller, R, object>,
-  'service' | 'isKnown' | 'parse' | 'authorize' | 'run' | 'reason'
+  'service' | 'isKnown' | 'parse' | 'authorize' | 'run' | 'reason' | 'findCluster'
 > {
   /** the endpoint's name in audit lines */
   readonly door: string;

@@ -1,7 +1,7 @@
 import { describeHiddenTokens } from '../../../core/recovery/token-advice.js';
 import { printableName } from '../../../core/text/printable-text.js';
 import type { LiveCluster, LiveFrame } from '../../../protocol/console/frames.js';
-import { ActionButton, ActionSwitch } from '../components/action-button.js';
+import { ActionButton } from '../components/action-button.js';
 import { Empty, Notice, Page } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
@@ -11,8 +11,9 @@ import { ClusterTabs } from '../components/cluster-tabs.js';
 import { describeCluster } from '../state/cluster-name.js';
 import { frame } from '../state/live.js';
 import { link, params } from '../state/route.js';
-import { addHsm, startLoad, stopLoad } from './cluster-actions.js';
+import { addHsm } from './cluster-actions.js';
 import { Failovers } from './failovers.js';
+import { LoadElsewhere, LoadSwitch } from './load.js';
 import { Machines } from './machines.js';
 import { RecentChanges, RecentRequests } from './recent.js';
 import { DeleteCluster, explainMigration } from './removal.js';
@@ -25,22 +26,15 @@ import type { KeyTrouble } from '../../../protocol/keyspan/key-actions.js';
 
 export function ClusterPage() {
   const latest = frame.value as LiveFrame;
-  const { clusters, load, failedKeyStores, changes } = latest;
+  const { clusters, failedKeyStores, changes } = latest;
   const wanted = params.value['id'];
   const cluster = wanted ? clusters.find(({ id }) => id === wanted) : clusters[0];
   if (!cluster) {
     return wanted ? <ClusterNotFound id={wanted} /> : <NoCluster failed={failedKeyStores} />;
   }
-  const hasOwn = clusters.some(({ isOwn }) => isOwn);
   const actions = (
     <>
-      <ActionSwitch
-        isOn={load !== undefined}
-        action={load ? stopLoad() : startLoad()}
-        blocked={!load && !hasOwn && 'KMS has no cluster. Start the load from the page of a key.'}
-      >
-        Generate load
-      </ActionSwitch>
+      <LoadSwitch cluster={cluster} frame={latest} />
       <ActionButton
         action={addHsm(cluster)}
         blocked={
@@ -78,6 +72,7 @@ export function ClusterPage() {
       {cluster.hiddenTokens && cluster.sourceBackup && (
         <Notice tone="warn">{describeHiddenTokens(cluster.hiddenTokens.map(printableName))}</Notice>
       )}
+      <LoadElsewhere cluster={cluster} frame={latest} />
       <TrafficSummary cluster={cluster} />
       <Zones cluster={cluster} frame={latest} />
       <Machines frame={latest} />
@@ -85,7 +80,7 @@ export function ClusterPage() {
         <Failovers frame={latest} cluster={cluster} />
         <div class="stack loose">
           <RecentChanges changes={changes.filter((one) => one.cluster === cluster.id)} />
-          <RecentRequests requests={cluster.requests} />
+          <RecentRequests cluster={cluster} />
         </div>
       </div>
       <ClusterReview key={cluster.id} cluster={cluster.id} />

@@ -32,7 +32,7 @@ export function Failovers({ frame, cluster }: { frame: LiveFrame; cluster: LiveC
       flush
     >
       {failovers.length === 0 && (
-        <Invitation cluster={cluster} hasLoad={frame.load !== undefined} />
+        <Invitation cluster={cluster} hasLoad={frame.load?.cluster === cluster.id} />
       )}
       <ol class="failovers">
         {failovers.map((request) => (

@@ -1,4 +1,4 @@
-import type { SampledRequest, StateChange } from '../../../protocol/console/frames.js';
+import type { LiveCluster, SampledRequest, StateChange } from '../../../protocol/console/frames.js';
 import { HsmName } from '../components/hsm-name.js';
 import { Empty, Panel } from '../components/layout.js';
 import { Mark, Status } from '../components/status.js';
@@ -26,18 +26,11 @@ export const RecentChanges = ({ changes }: { changes: readonly StateChange[] }) 
 const COLUMNS: readonly Column<SampledRequest>[] = [
   {
     title: 'Action',
-    class: 'fill unclipped',
-    cell: ({ action, code }) =>
-      code ? (
-        <Mark tone="bad">
-          {action}: {code}
-        </Mark>
-      ) : (
-        action
-      ),
+    cell: ({ action, code }) => (code ? <Mark tone="bad">{action}</Mark> : action),
   },
   {
     title: 'Served by',
+    class: 'fill',
     cell: ({ attempts: [first], hsm = first?.hsm }) => (hsm ? <HsmName id={hsm} /> : '–'),
   },
   {
@@ -47,16 +40,19 @@ const COLUMNS: readonly Column<SampledRequest>[] = [
   },
 ];
 
-export const RecentRequests = ({ requests }: { requests: readonly SampledRequest[] }) => (
+export const RecentRequests = ({ cluster: { requests, isOwn } }: { cluster: LiveCluster }) => (
   <Panel title="Requests" aside="A sample, newest first" flush>
     {requests.length === 0 ? (
-      <Empty title="No requests yet">Run your application, or switch on Generate load.</Empty>
+      <Empty title="No requests yet">
+        Run your application{isOwn && ', or switch on Generate load'}.
+      </Empty>
     ) : (
       <Table
         label="Sampled requests"
         columns={COLUMNS}
         rows={requests.slice(0, REQUESTS_MAX)}
         rowKey={({ id, action }) => id + action}
+        below={({ code }) => code && <span class="request-error">{code}</span>}
       />
     )}
   </Panel>
