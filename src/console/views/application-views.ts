@@ -1,3 +1,4 @@
+import { commandFile, isArchive, ownNode } from '../../core/packaging/distribution.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { findArtifact, provideArtifact } from '../../native-files/lookup.js';
 import type {
@@ -33,7 +34,7 @@ export function applicationViews(
     ConnectionSecrets: async () => (await readLogins(parts)).secrets,
     TraceWatch: (params) => watch.read(params),
     TraceClear: async () => {
-      watch.clearFindings();
+      watch.clear();
       return {};
     },
   };
@@ -51,6 +52,7 @@ async function describeConnection(parts: ConsoleParts): Promise<Connection> {
   const hsm = cluster?.hsms.find(({ state }) => state === 'ACTIVE') ?? cluster?.hsms[0];
   const address = hsm?.privateIp ?? hsm?.eniIp;
   return {
+    program: isArchive() ? [commandFile('keyspan')] : [ownNode(), commandFile('keyspan')],
     endpoint: endpoints.aws,
     ca: parts.config.home.customerCa,
     accessKeyId,

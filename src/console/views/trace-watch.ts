@@ -3,7 +3,7 @@ import { LIMITS } from '../../core/limits.js';
 import { CloudHsmCheck } from '../../pkcs11/check/cloudhsm-check.js';
 import type { Tracer } from '../../pkcs11/trace/tracer.js';
 import type { APPLICATION_VIEWS, TraceUpdate } from '../../protocol/console/application-views.js';
-import type { CheckTarget, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
+import type { CheckTarget, TracedCall, TracePage } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Infer } from '../../protocol/schema.js';
 
 /**
@@ -18,6 +18,7 @@ export class TraceWatch {
   };
   /** stops the checks when no page has asked for a while */
   #idle: NodeJS.Timeout | undefined;
+  #clearedAtMs = 0;
 
   constructor(tracer: Tracer) {
     this.#tracer = tracer;
@@ -33,7 +34,7 @@ export class TraceWatch {
     const [calls, refusals, earlier] = await Promise.all([
       this.#tracer.read({ from: from?.calls, errors: false }),
       this.#tracer.read({ from: from?.refusals, errors: true }),
-      from ? undefined : this.#tracer.lastRefusals(),
+      from ? undefined : this.#listEarlierRefusals(),
     ]);
     return {
       calls: keepNewest(calls),
@@ -42,8 +43,14 @@ export class TraceWatch {
     };
   }
 
-  clearFindings(): void {
+  clear(): void {
+    this.#clearedAtMs = Date.now();
     for (const check of Object.values(this.#checks)) check.forgetFindings();
+  }
+
+  async #listEarlierRefusals(): Promise<TracedCall[]> {
+    const refusals = await this.#tracer.lastRefusals();
+    return refusals.filter(({ time }) => Date.parse(time) > this.#clearedAtMs);
   }
 
   #startChecking(): NodeJS.Timeout {

@@ -2,7 +2,8 @@
 import type { Partition } from '../../cluster/partitions/partition.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKF, CKR, CKU } from '../../core/pkcs11.js';
-import type { TokenContents, TokenObject } from '../../protocol/keyspan/operator.js';
+import type { TokenContents } from '../../protocol/keyspan/operator.js';
+import type { TokenObject } from '../../protocol/keyspan/token-object.js';
 import { writeAttributes, type P11Attribute } from '../../protocol/p11/attributes.js';
 import type { P11ReplyValue } from '../../protocol/p11/calls.js';
 import { readRequest } from '../../protocol/p11/codec.js';
@@ -15,6 +16,28 @@ import type { TokenCall } from './token-session.js';
 
 const REFUSED: ReadonlySet<number> = new Set([CKR.PIN_INCORRECT, CKR.USER_PIN_NOT_INITIALIZED]);
 
+/** What a key may be used for, and how it is protected. */
+const KEY_FLAGS = [
+  'ENCRYPT',
+  'DECRYPT',
+  'SIGN',
+  'VERIFY',
+  'WRAP',
+  'UNWRAP',
+  'DERIVE',
+  'SENSITIVE',
+  'ALWAYS_SENSITIVE',
+  'EXTRACTABLE',
+  'NEVER_EXTRACTABLE',
+  'WRAP_WITH_TRUSTED',
+  'TRUSTED',
+  'ALWAYS_AUTHENTICATE',
+  'LOCAL',
+  'MODIFIABLE',
+  'COPYABLE',
+  'DESTROYABLE',
+] as const;
+
 /** None of these is secret. */
 const SHOWN = [
   CKA.CLASS,
@@ -25,6 +48,7 @@ const SHOWN = [
   CKA.VALUE_LEN,
   CKA.MODULUS,
   CKA.EC_PARAMS,
+  ...KEY_FLAGS.map((name) => CKA[name]),
 ];
 /** enough for the modulus of the largest RSA key */
 const BUFFER_BYTES = 2_048;
@@ -199,7 +223,9 @@ async function relayPins(session: TokenSession, body: Buffer): Promise<boolean> 
 async function read(session: TokenSession, handle: number): Promise<TokenObject[]> {
   try {
     const [attributes] = await relay(session, encodeRead(SHOWN, BUFFER_BYTES), handle);
-    return [describeObject(attributes as P11Attribute[])];
+    const object = describeObject(attributes as P11Attribute[]);
+    if (object.type === undefined) return [object];
+    return [{ ...object, attributes: readKeyFlags(attributes as P11Attribute[]) }];
   } catch (error) {
     if (error instanceof P11Failure && error.rv === CKR.OBJECT_HANDLE_INVALID) return [];
     throw error;
@@ -221,6 +247,16 @@ function describeObject(attributes: readonly P11Attribute[]): TokenObject {
     id: bytes(CKA.ID).toString('hex'),
     isPrivate: values.get(CKA.PRIVATE) === true,
   };
+}
+
+/** Leaves out the flags that this class of key does not have. */
+function readKeyFlags(attributes: readonly P11Attribute[]): Record<string, boolean> {
+  const flags: Record<string, boolean> = {};
+  for (const name of KEY_FLAGS) {
+    const value = attributes.find(({ type }) => type === CKA[name])?.value;
+    if (typeof value === 'boolean') flags[`CKA_${name}`] = value;
+  }
+  return flags;
 }
 
 const countBits = (number: Buffer): number =>

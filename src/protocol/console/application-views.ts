@@ -22,7 +22,7 @@ export const APPLICATION_VIEWS = {
     }),
     returns<TraceUpdate>(),
   ),
-  /** forgets the findings */
+  /** forgets the findings, and keeps the refusals so far out of later traces */
   TraceClear: action(object({}), returns()),
 };
 
@@ -63,6 +63,8 @@ export interface ApplicationList {
 
 /** What an application on the daemon's machine needs, apart from secrets. */
 export interface Connection {
+  /** the words that run `keyspan` in a shell, whatever its PATH and folder */
+  readonly program: readonly string[];
   readonly endpoint: string;
   /** the path of the default cluster's CA certificate, which also signs the endpoint's */
   readonly ca: string;

@@ -22,6 +22,7 @@ import { RECORD_ACTIONS } from './record.js';
 import { ROLE_ACTIONS } from './role-actions.js';
 import type { RestoredSnapshot, SnapshotStatus } from './snapshots.js';
 import { TEST_ACTIONS } from './test-actions.js';
+import type { TokenObject } from './token-object.js';
 import { TURN_ACTIONS } from './turn-actions.js';
 import { MACHINE_ACTIONS, type MachineStatus } from './machines.js';
 import type { Leniencies } from './request-check.js';
@@ -80,19 +81,6 @@ export interface TokenStatus {
   readonly isLost?: true;
   /** how many of its `objects` no HSM has; absent if there are none */
   readonly lostObjects?: number;
-}
-
-export interface TokenObject {
-  /** such as CKO_SECRET_KEY */
-  readonly class: string;
-  /** of a key, such as CKK_AES */
-  readonly type?: string;
-  /** of a key: its bits, or its curve */
-  readonly size?: string;
-  readonly label: string;
-  /** hexadecimal */
-  readonly id: string;
-  readonly isPrivate: boolean;
 }
 
 export interface TokenContents {
@@ -252,6 +240,8 @@ export type InstallationStatus = Omit<StatusDocument, 'cluster'> &
 /** A fault and its location: an HSM id, `next` (the next HSM process that starts), or `daemon`. */
 export interface PlacedFault extends ListedFault {
   readonly hsm: string;
+  /** for `next` and `daemon`, whose faults each cluster numbers by itself */
+  readonly cluster?: string;
 }
 
 /** How many keys were created, and how many already existed and were left unchanged. */
@@ -370,7 +360,9 @@ export const OPERATOR_ACTIONS = {
     returns<{ readonly faults: readonly (PlacedFault | ApplicationFault)[] }>(),
     { console: 'read' },
   ),
-  FaultRemove: action(object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }), returns()),
+  FaultRemove: action(object({ cluster, hsm: text({ max: 64 }), id: int({ min: 1 }) }), returns(), {
+    console: 'button',
+  }),
   /** `test`: only the faults of this test */
   FaultClear: action(object({ test: optional(int({ min: 1 })) }), returns(), { console: 'button' }),
   ...RECORD_ACTIONS,

@@ -123,14 +123,14 @@ test('a SoftHSM2 user creates a token, sees why a call fails, and finds the obje
   await tab.field('Label').fill('payroll');
   await tab.field('User PIN').fill('123');
   await tab.button('Create the token').click();
-  await tab.sees('The user PIN must have 4 to 255 bytes', tab.panel('New token'));
+  await tab.sees('A PIN has 4 to 255 bytes', tab.panel('New token'));
   await tab.sees("bob's token: 1 session, logged in as user", tab.panel('Connected applications'));
   await tab.expectAccessible();
   await tab.field('User PIN').fill(PIN);
   await tab.button('Create the token').click();
   await tab.sees('No objects');
   const list = await copy('the command', tab.panel('Use it'));
-  const tool = list.replace(' --list-objects', '');
+  const tool = list.replace('--list-objects', '--pin "$PIN"');
   const shell = await openShell();
   const run = (script: string) => shell.run(`${KEYSPAN}\n${script}`, { PIN });
 

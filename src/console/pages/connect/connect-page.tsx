@@ -9,6 +9,7 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { sh } from '../../../core/text/shell-words.js';
 import { AwsSettings, HsmSettings } from './settings.js';
+import { formatShellSetup } from './shell-setup.js';
 import { CLIENTS, formatExports, type Snippet, type Target } from './snippets.js';
 
 export function ConnectPage() {
@@ -56,7 +57,7 @@ export function ConnectPage() {
 const Shell = ({ target, secrets }: { target: Target; secrets: ConnectionSecrets | undefined }) => (
   <Panel title="1. Set up your shell">
     <p class="muted">This puts the credentials into variables, so your code needs no secrets.</p>
-    <Command text={`eval "$(${sh`keyspan env --home ${target.home}`})"`} />
+    <Command text={formatShellSetup(target, target.home)} />
     {secrets && (
       <>
         <p class="muted">Or set them yourself, for example in the settings of an IDE:</p>

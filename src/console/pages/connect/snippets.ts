@@ -1,7 +1,8 @@
 import type { Connection, ConnectionSecrets } from '../../../protocol/console/application-views.js';
 import { sh } from '../../../core/text/shell-words.js';
-import { pkcs11Tool } from '../tokens/pkcs11-tool.js';
 import { KITS } from './kit-snippets.js';
+import { pkcs11Tool } from './pkcs11-tool.js';
+import { formatProgram } from './shell-setup.js';
 
 /** A connection, with what the live frames say about the installation. */
 export interface Target extends Connection {
@@ -92,12 +93,14 @@ public class ListKeys {
   }
 }`;
 
-function java({ cloudHsm, home, ca, jar }: Target): Snippet | undefined {
+function java(target: Target): Snippet | undefined {
+  const { cloudHsm, home, ca, jar } = target;
   if (!cloudHsm) return undefined;
-  const classPath = jar === undefined ? '"$(keyspan cloudhsm-client jar)"' : sh`${jar}`;
+  const keyspan = formatProgram(target);
+  const classPath = jar === undefined ? `"$(${keyspan} cloudhsm-client jar)"` : sh`${jar}`;
   const lines = [
     'export KEYSPAN_CLOUDHSM_PREFIX="$PWD/cloudhsm"',
-    sh`keyspan cloudhsm-client install --prefix cloudhsm --home ${home}`,
+    keyspan + sh` cloudhsm-client install --prefix cloudhsm --home ${home}`,
     sh`cp ${ca} cloudhsm/etc/customerCA.crt`,
     sh`cloudhsm/bin/configure-jce -a ${cloudHsm.address}`,
     sh`export HSM_USER=${cloudHsm.username}` + ' HSM_PASSWORD="${CLOUDHSM_PIN#*:}"',

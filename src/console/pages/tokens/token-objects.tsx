@@ -1,22 +1,15 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
-import type {
-  TokenContents,
-  TokenObject,
-  TokenStatus,
-} from '../../../protocol/keyspan/operator.js';
+import type { TokenStatus } from '../../../protocol/keyspan/operator.js';
+import type { TokenObject } from '../../../protocol/keyspan/token-object.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { TextField, useField } from '../components/fields.js';
-import { Empty, ErrorNotice, Notice, Panel } from '../components/layout.js';
+import { Details, Empty, ErrorNotice, Notice, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';
-import { defineAction, type Action } from '../state/actions.js';
-import type { ApiError } from '../state/api.js';
+import { blameFields, type Action } from '../state/actions.js';
 import { formatCount, plural } from '../state/format.js';
-import { clusters } from '../state/live.js';
-import { sh } from '../../../core/text/shell-words.js';
-
-const OBJECTS_MAX = 1_000;
+import { OBJECTS_MAX, showToken, useTokenContents, WRONG_PIN } from './token-contents.js';
 
 /** Turns CKO_SECRET_KEY into "Secret key". */
 const nameClass = (object: TokenObject): string =>
@@ -27,12 +20,30 @@ const nameClass = (object: TokenObject): string =>
 const nameType = ({ type = '', size = '' }: TokenObject): string =>
   `${type.replace(/^CKK_/, '')} ${size}`.trim();
 
-const COLUMNS: readonly Column<TokenObject>[] = [
+const nameObject = ({ label }: TokenObject) =>
+  printableName(label) || <span class="muted">No label</span>;
+
+const listColumns = (
+  opened: TokenObject | undefined,
+  open: (object: TokenObject | undefined) => void,
+): Column<TokenObject>[] => [
   {
     title: 'Label',
     class: 'fill',
     value: ({ label }) => label,
-    cell: ({ label }) => printableName(label) || <span class="muted">No label</span>,
+    cell: (object) =>
+      object.attributes ? (
+        <button
+          type="button"
+          class="disclosure object-label"
+          aria-expanded={object === opened}
+          onClick={() => open(object === opened ? undefined : object)}
+        >
+          <span>{nameObject(object)}</span>
+        </button>
+      ) : (
+        nameObject(object)
+      ),
   },
   { title: 'Class', value: nameClass, cell: nameClass },
   { title: 'Type', value: nameType, cell: nameType },
@@ -44,38 +55,18 @@ const COLUMNS: readonly Column<TokenObject>[] = [
   },
 ];
 
-/**
- * Reading objects needs a session on the token, so they are not polled. They are read again when
- * their number or an HSM's state changes.
- * @param props.name the token's name in a command
- */
+/** @param props.name the token's name in a command */
 export function TokenObjects({ token, name }: { token: TokenStatus; name: string }) {
-  // the PIN is kept only until the page is left
-  const [pin, setPin] = useState<string>();
-  const [{ contents, error }, setRead] = useState<{ contents?: TokenContents; error?: ApiError }>(
-    {},
+  const { contents, error, pin, isPinOutdated, acceptPin, reading, accept } = useTokenContents(
+    token,
+    name,
   );
-  const show = (given: string | undefined): Action<TokenContents> =>
-    defineAction(
-      sh`keyspan token show ${name}` + (given === undefined ? '' : ' --pin "$PIN"'),
-      'TokenShow',
-      { serial: token.serial, pin: given, limit: OBJECTS_MAX },
-    );
-  useEffect(() => {
-    let isCurrent = true;
-    const read = show(pin)
-      .run()
-      .then(
-        (found) => ({ contents: found }),
-        (failure: ApiError) => ({ error: failure }),
-      );
-    void read.then((result) => isCurrent && setRead(result));
-    return () => void (isCurrent = false);
-  }, [token.objects, pin, clusters.value]);
+  const [opened, setOpened] = useState<TokenObject>();
+  const show = (given: string): Action => showToken(token, name, given);
   if (!contents) return <ErrorNotice error={error} />;
   const hidden = pin === undefined ? contents.token.objects - contents.total : 0;
   const refresh = (
-    <ActionButton class="quiet" action={show(pin)} onDone={(found) => setRead({ contents: found })}>
+    <ActionButton class="quiet" action={reading} onDone={accept}>
       Refresh
     </ActionButton>
   );
@@ -91,7 +82,8 @@ export function TokenObjects({ token, name }: { token: TokenStatus; name: string
         noun="object"
         name="objects"
         sort="Label"
-        columns={COLUMNS}
+        columns={listColumns(opened, setOpened)}
+        below={(object) => object === opened && <Attributes {...object} />}
         rows={contents.objects}
         rowKey={(object) => String(contents.objects.indexOf(object))}
         aside={refresh}
@@ -101,8 +93,32 @@ export function TokenObjects({ token, name }: { token: TokenStatus; name: string
           </Empty>
         }
       />
-      {hidden > 0 && <Login hidden={hidden} show={show} onDone={setPin} />}
+      {hidden > 0 && isPinOutdated && (
+        <Notice tone="warn">The token's PIN has changed. Enter the new one below.</Notice>
+      )}
+      {hidden > 0 && <Login hidden={hidden} show={show} onDone={acceptPin} />}
     </>
+  );
+}
+
+function Attributes({ id, attributes = {} }: TokenObject) {
+  const list = (value: boolean) => (
+    <span class="row">
+      {Object.keys(attributes)
+        .filter((name) => attributes[name] === value)
+        .map((name) => (
+          <code key={name}>{name}</code>
+        ))}
+    </span>
+  );
+  return (
+    <Details
+      items={[
+        ['CKA_ID', id && <code>{id}</code>],
+        ['True', list(true)],
+        ['False', list(false)],
+      ]}
+    />
   );
 }
 
@@ -119,7 +135,7 @@ function Login(props: {
     >
       <ActionForm
         submit="Show private objects"
-        action={props.show(pin.value)}
+        action={blameFields(props.show(pin.value), { [WRONG_PIN]: ['User PIN'] })}
         onDone={() => props.onDone(pin.value)}
       >
         <div class="toolbar">

@@ -8,12 +8,14 @@ import { Details, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { NotFound } from '../components/not-found.js';
 import { Mark } from '../components/status.js';
 import { TokenLosses } from '../components/token-losses.js';
+import { pkcs11Tool } from '../connect/pkcs11-tool.js';
+import { formatShellSetup } from '../connect/shell-setup.js';
 import { defineAction } from '../state/actions.js';
 import { plural } from '../state/format.js';
+import { installation } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { sh } from '../../../core/text/shell-words.js';
-import { pkcs11Tool } from './pkcs11-tool.js';
 import { TokenObjects } from './token-objects.js';
 
 /** An application may initialize a token without a label. */
@@ -57,7 +59,7 @@ export function TokenPage({ serial }: { serial: string }) {
       <TokenLosses losses={describeTokenLosses([token])} />
       <div class="columns">
         <About {...token} />
-        <UseIt slot={token.slot} label={label} />
+        <UseIt token={token} label={label} />
       </div>
       <TokenObjects token={token} name={label ?? serial} />
     </Page>
@@ -83,15 +85,18 @@ const About = ({ slot, serial, hasPin, ...service }: TokenStatus) => (
   </Panel>
 );
 
-function UseIt({ slot, label }: { slot: number; label: string | undefined }) {
+function UseIt({ token, label }: { token: TokenStatus; label: string | undefined }) {
   const { data, error } = useQuery('ConnectionShow', {});
-  const token = label === undefined ? sh`--slot ${slot}` : sh`--token-label ${label}`;
+  const choice = label === undefined ? sh`--slot ${token.slot}` : sh`--token-label ${label}`;
+  const login = token.hasPin ? ' --login' : '';
+  // this compiles a missing module
+  const setup =
+    data && !data.module ? `${formatShellSetup(data, installation.value?.home ?? '')}\n` : '';
   return (
     <Panel title="Use it" aside={<a href={link('connect')}>Other clients</a>}>
       <ErrorNotice error={error} />
-      {data && (
-        <Command text={`${pkcs11Tool(data)} ${token} --login --pin "$PIN" --list-objects`} />
-      )}
+      {data && <Command text={`${setup}${pkcs11Tool(data)} ${choice}${login} --list-objects`} />}
+      {data && token.hasPin && <p class="muted">It asks for the user PIN.</p>}
     </Panel>
   );
 }

@@ -1,4 +1,5 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
 import type { TraceUpdate } from '../../../protocol/console/application-views.js';
 import type {
   CheckReport,
@@ -8,9 +9,12 @@ import type {
 } from '../../../protocol/keyspan/pkcs11-trace.js';
 import { call, type ApiError } from '../state/api.js';
 import { connection } from '../state/live.js';
+import { currentPage } from '../state/route.js';
 
 const ROWS_MAX = 1_000;
 const RETRY_MS = 1_000;
+/** The trace sends its user to the Connect page for a command, whose calls it must not miss. */
+const TRACING_PAGES = ['trace', 'connect'];
 
 export interface CallRow extends TracedCall {
   /** unique on this page */
@@ -30,41 +34,68 @@ export interface TraceFeed {
   readonly error?: ApiError | undefined;
 }
 
+interface Position {
+  readonly calls: number;
+  readonly refusals: number;
+}
+
+const EMPTY: TraceFeed = { calls: [], refusals: [] };
+const feed = signal(EMPTY);
+let target: CheckTarget = 'cloudhsm';
+let isFollowing = false;
 let lastRow = 0;
 
 /**
- * Keeps the daemon tracing for as long as the component is shown. Unlike a query, it goes on in a
- * hidden tab, because that is where the page is while its user runs a program.
- * @returns the feed, and a function that empties its lists
+ * Starts the trace, unless it is running. Unlike a query, it goes on in a hidden tab, because that
+ * is where the page is while its user runs a program.
  */
-export function useTraceFeed(target: CheckTarget): [TraceFeed, () => void] {
-  const [feed, setFeed] = useState<TraceFeed>({ calls: [], refusals: [] });
-  const from = useRef<{ calls: number; refusals: number } | undefined>(undefined);
-  const isOpen = connection.value === 'open';
+export function useTraceFeed(wanted: CheckTarget): TraceFeed {
   useEffect(() => {
-    // the next daemon counts from zero
-    if (!isOpen) return void (from.current = undefined);
-    const left = new AbortController();
-    const follow = async (): Promise<void> => {
-      const isFirst = from.current === undefined;
-      const answer: unknown = await call('TraceWatch', { from: from.current, target });
-      // a traced value is recursive, which the type of `call` cannot follow
-      const update = answer as TraceUpdate;
-      if (left.signal.aborted) return;
-      from.current = { calls: update.calls.next, refusals: update.refusals.next };
-      // the first update repeats the last refusals
-      setFeed((before) => addUpdate(isFirst ? { ...before, refusals: [] } : before, update));
-    };
-    const report = async (error: ApiError): Promise<void> => {
-      if (error.code !== 'KeyspanConnection') setFeed((before) => ({ ...before, error }));
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-    };
-    void (async () => {
-      while (!left.signal.aborted) await follow().catch(report);
-    })();
-    return () => left.abort();
-  }, [target, isOpen]);
-  return [feed, () => setFeed((before) => ({ ...before, calls: [], refusals: [] }))];
+    target = wanted;
+    if (!isFollowing) void follow();
+  }, [wanted]);
+  return feed.value;
+}
+
+export function clearTrace(): void {
+  feed.value = { ...feed.value, ...EMPTY };
+  call('TraceClear', {}).catch(noteError);
+}
+
+async function follow(): Promise<void> {
+  isFollowing = true;
+  let from: Position | undefined;
+  while (TRACING_PAGES.includes(currentPage.value)) {
+    try {
+      if (connection.value === 'open') from = await readUpdate(from);
+      else await waitToRetry();
+    } catch (error) {
+      noteError(error as ApiError);
+      // the next daemon counts from zero
+      if (isLost(error as ApiError)) from = undefined;
+      await waitToRetry();
+    }
+  }
+  feed.value = EMPTY;
+  isFollowing = false;
+}
+
+async function readUpdate(from: Position | undefined): Promise<Position> {
+  const answer: unknown = await call('TraceWatch', { from, target });
+  // a traced value is recursive, which the type of `call` cannot follow
+  const update = answer as TraceUpdate;
+  // the first update repeats the last refusals
+  feed.value = addUpdate(from ? feed.value : { ...feed.value, refusals: [] }, update);
+  return { calls: update.calls.next, refusals: update.refusals.next };
+}
+
+const waitToRetry = () => new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+
+const isLost = ({ code }: ApiError): boolean => code === 'KeyspanConnection';
+
+/** The shell reports a lost connection. */
+function noteError(error: ApiError): void {
+  if (!isLost(error)) feed.value = { ...feed.value, error };
 }
 
 const addUpdate = (before: TraceFeed, { calls, refusals, report }: TraceUpdate): TraceFeed => ({

@@ -1,17 +1,16 @@
 import { useRef, useState } from 'preact/hooks';
 import { ErrorNotice, Page, Tabs } from '../components/layout.js';
-import { Mark } from '../components/status.js';
-import { call } from '../state/api.js';
+import { LiveMark } from '../components/live-mark.js';
 import { formatCount } from '../state/format.js';
 import { link, params } from '../state/route.js';
 import { OtherMachines } from '../tokens/other-machines.js';
 import { Calls } from './calls.js';
 import { Findings } from './findings.js';
-import { useTraceFeed, type TraceFeed } from './trace-feed.js';
+import { clearTrace, useTraceFeed, type TraceFeed } from './trace-feed.js';
 
 export function TracePage() {
   const { fips } = params.value;
-  const [live, clearLists] = useTraceFeed(fips === 'off' ? 'cloudhsm' : 'cloudhsm-fips');
+  const live = useTraceFeed(fips === 'off' ? 'cloudhsm' : 'cloudhsm-fips');
   // the trace goes on while the lists stand still
   const [paused, setPaused] = useState<TraceFeed>();
   const { calls, refusals } = paused ?? live;
@@ -20,8 +19,7 @@ export function TracePage() {
   const { view = firstView } = params.value;
   const clear = (): void => {
     setPaused(undefined);
-    clearLists();
-    void call('TraceClear', {}).catch(() => undefined);
+    clearTrace();
   };
   const tab = (title: string, count: number, name: string) =>
     [
@@ -36,7 +34,7 @@ export function TracePage() {
       badge={report && <FeedState feed={live} isPaused={paused !== undefined} />}
       summary={
         <>
-          The calls of all applications, for as long as this page is open.{' '}
+          The calls of all applications, until you go to a page other than Connect.{' '}
           <code>keyspan pkcs11 trace</code> prints the same.
         </>
       }
@@ -82,9 +80,10 @@ function useFirstView({ report, refusals }: TraceFeed): string {
   return first.current ?? 'calls';
 }
 
-function FeedState({ feed, isPaused }: { feed: TraceFeed; isPaused: boolean }) {
-  if (feed.error) return <Mark tone="bad">Interrupted</Mark>;
-  if (isPaused) return <Mark tone="paused">Paused</Mark>;
-  if (feed.isSampling) return <Mark tone="warn">Sampling: calls arrive too fast to show all</Mark>;
-  return <Mark tone="ok">Live</Mark>;
-}
+const FeedState = ({ feed, isPaused }: { feed: TraceFeed; isPaused: boolean }) => (
+  <LiveMark
+    isPaused={isPaused}
+    sampling={feed.isSampling && 'Sampling: calls arrive too fast to show all'}
+    hasFailed={feed.error !== undefined}
+  />
+);
