@@ -56,8 +56,9 @@ export class FaultInjector {
     return (await channel.request({ operation: 'fault-add', fields: { rule }, deadline })).id;
   }
 
+  /** Also lists the faults that are used up. */
   async list(): Promise<PlacedFault[]> {
-    const own = this.#own.list().map((fault) => ({ ...fault, hsm: 'daemon' }));
+    const own = this.#own.listAll().map((fault) => ({ ...fault, hsm: 'daemon' }));
     const next = this.#next.list().map((fault) => ({ ...fault, hsm: 'next' }));
     const asked = this.isArmed ? this.#members() : [];
     const theirs = await Promise.all(asked.map((member) => fetchFaults(member)));

@@ -1,3 +1,4 @@
+import { isUsedUp } from '../core/faults/fault-rules.js';
 import { connectionState } from '../aws/kms/records/key-store-records.js';
 import type { ServedClusters } from '../cluster/clusters.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
@@ -89,11 +90,11 @@ export async function collectStatus(
 }
 
 async function countActiveFaults(context: DaemonContext, hsms: ServedClusters): Promise<number> {
-  const inCalls = context.faults?.list().filter(({ fired, times }) => fired < times) ?? [];
+  const inCalls = context.faults?.list() ?? [];
   const inClusters = await Promise.all(
     hsms.clusters.all.flatMap(({ faults }) => faults?.list() ?? []),
   );
-  return inCalls.length + inClusters.flat().length;
+  return [...inCalls, ...inClusters.flat()].filter((fault) => !isUsedUp(fault)).length;
 }
 
 async function clusterStatus(

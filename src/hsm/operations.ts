@@ -95,7 +95,7 @@ function addFault(hsm: Hsm, fields: HsmFields<'fault-add'>): HsmResults['fault-a
 }
 
 const listFaults = (hsm: Hsm): HsmResults['fault-list'] => ({
-  faults: requireFaultRules(hsm).list(),
+  faults: requireFaultRules(hsm).listAll(),
 });
 
 function clearFaults(hsm: Hsm, { test, id }: HsmFields<'fault-clear'>): HsmResults['fault-clear'] {

@@ -246,8 +246,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Lists the faults, and counts in `fired` how often each has fired. Only a fault for a `call` or
-   * an `action` stays in the list when it is used up.
+   * Lists the faults, and counts in `fired` how often each has fired. A fault stays in the list
+   * when it is used up, unless its HSM's process exits.
    */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
     return (await callOperator(this.#home, 'FaultList')).faults;

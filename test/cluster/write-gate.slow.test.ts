@@ -1,6 +1,7 @@
 // Whatever was acknowledged before keys and users are discarded must be in the backup.
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { isUsedUp } from '../../src/core/faults/fault-rules.js';
 import type { StepName } from '../../src/cluster/fault-injector.js';
 import type { FaultAction } from '../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../src/installation/operator-client.js';
@@ -47,7 +48,7 @@ async function inject(operation: StepName, action: FaultAction): Promise<void> {
 const faultsFired = () =>
   eventually(async () => {
     const { faults } = await callOperator(home(), 'FaultList');
-    return faults.length === 0 || undefined;
+    return faults.every(isUsedUp) || undefined;
   }, 'the faults have fired');
 
 /** Prepares a new key, a new label and a new user. Each write resolves to the name that it gave. */

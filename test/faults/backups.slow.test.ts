@@ -1,6 +1,7 @@
 import * as sdk from '@aws-sdk/client-cloudhsm-v2';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { isUsedUp } from '../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import type { BackupStatus } from '../../src/protocol/keyspan/backup-actions.js';
 import { eventually } from '../support/daemon/daemon-fixture.js';
@@ -93,7 +94,7 @@ describe('a backup is either complete or absent', () => {
       await join();
       await eventually(async () => {
         const { faults } = await operate(scene, 'FaultList');
-        return faults.length === 0 ? true : undefined;
+        return faults.every(isUsedUp) ? true : undefined;
       }, 'the fault has triggered');
       // another HSM provides what the killed one did not
       await eventually(

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { isUsedUp } from '../../src/core/faults/fault-rules.js';
 import { pause } from '../../src/core/deadline.js';
 import type { ListedUser } from '../../src/protocol/hsm/session-results.js';
 import { eventually, signal } from '../support/daemon/daemon-fixture.js';
@@ -100,7 +101,7 @@ test.each(['rise.entered', 'catch-up.examined', 'catch-up.copied'])(
     const rule = { operation: step, when: 'after', nth: 1, times: 1, action };
     await operate(scene, 'FaultAdd', { hsm: 'daemon', rule });
     const joining = operate(scene, 'HsmAdd');
-    while ((await operate(scene, 'FaultList')).faults.length > 0) await pause(20);
+    while (!(await operate(scene, 'FaultList')).faults.every(isUsedUp)) await pause(20);
     await changeAll(name);
     const { id } = await joining;
     await withOnlyHsm(id, () => isChanged(name));

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isUsedUp } from '../../src/core/faults/fault-rules.js';
 import type { StepName } from '../../src/cluster/fault-injector.js';
 import type { HsmKeyId } from '../../src/core/ids.js';
 import type { HsmStatus } from '../../src/protocol/keyspan/operator.js';
@@ -102,7 +103,7 @@ describe('an acknowledged record change takes effect on every HSM', () => {
       // an HSM that is busy with upkeep is passed over, so repeat the change until this one gets it
       await eventually(async () => {
         await unshare(key, hsm.id);
-        return (await operate(scene, 'FaultList')).faults.length === 0 || undefined;
+        return (await operate(scene, 'FaultList')).faults.every(isUsedUp) || undefined;
       }, 'the fault has fired');
       expect(await recordClient.allows(key)).not.toContain(true);
       await waitForRestart(scene, hsm);

@@ -46,6 +46,8 @@ export interface Listed<Action> extends FaultRule<Action> {
 
 export type ListedFault = Listed<FaultAction>;
 
+export const isUsedUp = ({ fired, times }: Listed<unknown>): boolean => fired >= times;
+
 const toListed = <Action>({ rule, ...counts }: Armed<Action>): Listed<Action> => ({
   ...rule,
   ...counts,

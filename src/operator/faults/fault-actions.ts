@@ -9,6 +9,7 @@ import {
   readApplicationRule,
   readFaultRule,
 } from '../../protocol/fault.js';
+import type { PlacedFault } from '../../protocol/keyspan/operator.js';
 import { SchemaError, object, text } from '../../protocol/schema.js';
 import type { OperatorHandlers } from '../server.js';
 import { selectCluster } from '../cluster-actions.js';
@@ -86,6 +87,13 @@ async function addFault(
   }
 }
 
+async function listClusterFaults({ id, faults }: Clusters['all'][number]): Promise<PlacedFault[]> {
+  const listed = await requireFaults(faults).list();
+  return listed.map((fault) =>
+    ['next', 'daemon'].includes(fault.hsm) ? { ...fault, cluster: id } : fault,
+  );
+}
+
 /**
  * The actions of `keyspan fault`. The selected cluster holds those for `daemon` and `next`.
  * @param clusters absent with etcd
@@ -103,7 +111,7 @@ export function faultHandlers(application: ApplicationFaults | undefined, cluste
     },
     FaultList: async () => {
       const own = requireFaults(application).list();
-      const lists = await Promise.all(injectors().map((injector) => injector.list()));
+      const lists = await Promise.all((clusters?.all ?? []).map(listClusterFaults));
       return { faults: [...own, ...lists.flat()] };
     },
     FaultRemove: async ({ cluster, hsm, id }) => {

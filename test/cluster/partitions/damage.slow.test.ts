@@ -2,6 +2,7 @@ import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync } from 'nod
 import { renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isUsedUp } from '../../../src/core/faults/fault-rules.js';
 import { CKA, CKR } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
@@ -129,7 +130,7 @@ test('a file that changes between a call and its commit is not sealed', async ()
   await fixture.operate('FaultAdd', { hsm: (await fixture.findToken(slot))?.hsm, rule });
   const renaming = client.setAttributes(session, object, template({ [CKA.LABEL]: 'renamed' }));
   await eventually(
-    async () => (await fixture.operate('FaultList')).faults.length === 0 || undefined,
+    async () => (await fixture.operate('FaultList')).faults.every(isUsedUp) || undefined,
     'the commit is delayed',
   );
   replaceText(file, 'precious', 'tampered');

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { isUsedUp } from '../../../src/core/faults/fault-rules.js';
 import { CKR, CKU } from '../../../src/core/pkcs11.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
@@ -139,7 +140,9 @@ describe.each(Object.entries(CHANGES))('while %s', (name, prepare) => {
       await fixture.operate('FaultAdd', { hsm, rule: { operation, when: 'after', ...CRASH } });
       expect(await change.run()).toBe(CKR.OK);
       // two copies are enough for the answer, so this HSM may reach the step afterwards
-      await expect.poll(async () => (await fixture.operate('FaultList')).faults).toEqual([]);
+      await expect
+        .poll(async () => (await fixture.operate('FaultList')).faults.every(isUsedUp))
+        .toBe(true);
       expect(await change.observe()).toBe(change.after);
       await waitUntilAllAgree();
     },

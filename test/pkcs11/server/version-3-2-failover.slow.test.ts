@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { isUsedUp } from '../../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
@@ -48,7 +49,7 @@ test.each([
     expect(await kem.read(await kem.decapsulate(privateKey, ciphertext))).toEqual(
       await kem.read(secret),
     );
-    expect((await callOperator(home, 'FaultList')).faults).toEqual([]);
+    expect((await callOperator(home, 'FaultList')).faults.every(isUsedUp)).toBe(true);
   },
 );
 

@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { expect } from 'vitest';
+import { isUsedUp } from '../../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import type { StepName } from '../../../src/cluster/fault-injector.js';
 import type { FaultAction, FaultRule } from '../../../src/core/faults/fault-rules.js';
@@ -71,7 +72,7 @@ export async function repeatUntilFaultFires(
 ): Promise<void> {
   await eventually(async () => {
     await work();
-    return (await operate(scene, 'FaultList')).faults.length === 0 ? true : undefined;
+    return (await operate(scene, 'FaultList')).faults.every(isUsedUp) ? true : undefined;
   }, 'the fault triggers');
 }
 
@@ -85,7 +86,8 @@ export async function waitForRestart(scene: FaultScene, { id, pid }: HsmStatus):
 
 /** Checks that every injected fault has fired. */
 export async function expectFaultsFired(scene: FaultScene): Promise<void> {
-  expect((await operate(scene, 'FaultList')).faults).toEqual([]);
+  const { faults } = await operate(scene, 'FaultList');
+  expect(faults.filter((fault) => !isUsedUp(fault))).toEqual([]);
 }
 
 function isGone(pid: number): boolean {

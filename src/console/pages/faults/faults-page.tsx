@@ -1,4 +1,7 @@
+import { APPLICATION } from '../../../core/faults/application-faults.js';
+import { isUsedUp } from '../../../core/faults/fault-rules.js';
 import { describeFault } from '../../../core/faults/fault-text.js';
+import { formatOptions, sh } from '../../../core/text/shell-words.js';
 import type { ConsoleResults } from '../../../protocol/console/api.js';
 import { ActionButton } from '../components/action-button.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
@@ -17,15 +20,42 @@ const COLUMNS: readonly Column<Fault>[] = [
     cell: ({ operation }) => (operation === '*' ? 'any' : operation),
   },
   { title: 'Where', class: 'wide', cell: ({ hsm }) => hsm },
-  { title: 'Effect', class: 'fill wrap', cell: (fault) => `It ${describeFault(fault)}.` },
+  { title: 'Effect', class: 'fill wrap wide', cell: (fault) => `It ${describeFault(fault)}.` },
   { title: 'Calls seen', class: 'wide end', cell: ({ seen }) => seen },
   { title: 'State', cell: (fault) => <Progress fault={fault} /> },
+  {
+    title: 'Remove',
+    heading: <span class="unseen">Remove</span>,
+    class: 'end',
+    cell: (fault) => <Remove fault={fault} />,
+  },
 ];
 
-/** An HSM forgets a fault that is used up. */
+/** Returns what tells a fault from all others. */
+const identify = (fault: Fault) => ({
+  id: fault.id,
+  hsm: fault.hsm,
+  cluster: 'cluster' in fault ? fault.cluster : undefined,
+});
+
+function Remove({ fault }: { fault: Fault }) {
+  const { id, hsm, cluster } = identify(fault);
+  const place = hsm === APPLICATION ? undefined : hsm;
+  const command = sh`keyspan fault clear ${id}` + formatOptions({ hsm: place, cluster });
+  return (
+    <ActionButton
+      class="quiet"
+      label={`Remove fault ${id}${place ? ` of ${place}` : ''}`}
+      action={defineAction(command, 'FaultRemove', { id, hsm, cluster })}
+    >
+      Remove
+    </ActionButton>
+  );
+}
+
 function Progress({ fault }: { fault: Fault }) {
   const { fired } = fault;
-  if (fired >= fault.times) return <Mark tone="yes">Used up</Mark>;
+  if (isUsedUp(fault)) return <Mark tone="yes">Used up</Mark>;
   return <Mark tone="warn">{fired > 0 ? `Fired ${fired} of ${fault.times}` : 'Armed'}</Mark>;
 }
 
@@ -56,7 +86,8 @@ export function FaultsPage() {
               label="Injected faults"
               columns={COLUMNS}
               rows={data.faults}
-              rowKey={({ hsm, id }) => `${hsm} ${id}`}
+              rowKey={(fault) => JSON.stringify(identify(fault))}
+              below={(fault) => <span class="fault-effect">It {describeFault(fault)}.</span>}
             />
           )}
         </Panel>

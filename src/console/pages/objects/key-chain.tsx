@@ -1,6 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { printableName } from '../../../core/text/printable-text.js';
 import type { ObjectDetails } from '../../../protocol/console/object-views.js';
+import type { MaterialSummary } from '../../../protocol/keyspan/key-actions.js';
+import { Finding } from '../components/key-troubles.js';
 import { Details, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { isUnknown, NotFound } from '../components/not-found.js';
 import { Status } from '../components/status.js';
@@ -120,6 +122,7 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
         ) : (
           <ErrorNotice error={error} />
         )}
+        {key?.trouble && <Finding tone="bad" title={key.trouble.reason} remedy={key.trouble} />}
         {key && key.state !== 'Enabled' && (
           <Notice tone="warn">Nobody can read the object while its key is in this state.</Notice>
         )}
@@ -134,17 +137,38 @@ function KmsLinks({ keyArn, kms }: { keyArn: string; kms: NonNullable<ObjectDeta
           title="HSMs"
           aside={<code>{material.vault}</code>}
         >
-          <ul class="copies">
-            {listHsmColumns([material]).map(({ title, heading, cell }) => (
-              <li key={title}>
-                {heading} {cell(material)}
-              </li>
-            ))}
-          </ul>
+          <Copies material={material} keyStore={key?.keyStore} />
         </Link>
       )}
       {key?.externalKey && <ExternalLink id={key.keyStore ?? ''} externalKey={key.externalKey} />}
     </>
+  );
+}
+
+function Copies({
+  material,
+  keyStore,
+}: {
+  material: MaterialSummary;
+  keyStore: string | undefined;
+}) {
+  const columns = listHsmColumns([material]);
+  if (columns.length === 0) {
+    return (
+      <p>
+        No HSM that is in service holds the material.{' '}
+        {keyStore && <a href={link('key-stores', { id: keyStore })}>Open the key store</a>}
+      </p>
+    );
+  }
+  return (
+    <ul class="copies">
+      {columns.map(({ title, heading, cell }) => (
+        <li key={title}>
+          {heading} {cell(material)}
+        </li>
+      ))}
+    </ul>
   );
 }
 
