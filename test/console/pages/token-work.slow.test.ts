@@ -99,7 +99,7 @@ test('the trace goes on while its user fetches a command from Connect', async ()
   await tab.go('trace?view=calls');
   await link('Try it with pkcs11-tool').click();
   await tab.panel('2. Run your client').waitFor();
-  await fixture.open(token.slot, NEW_PIN);
+  await fixture.openNew();
   await tab.page.goBack();
   await tab.sees('C_Login', tab.panel('Calls'));
   await tab.expectAccessible();
