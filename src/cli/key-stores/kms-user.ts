@@ -77,9 +77,10 @@ export async function setUpKmsUser(
     await admin.act(action, { ...KMS_USER, password });
   };
   try {
+    // in this order, because a creation needs the password that the other HSMs have
+    if (user) await change('change-password', 'UserChangePassword');
     if (user?.['cluster-coverage'] !== 'full')
       await change('create', 'UserCreate').catch(ignoreExisting);
-    if (user) await change('change-password', 'UserChangePassword');
   } catch (error) {
     const hint = 'Set up kmsuser with `keyspan user`, and then pass --password-file.';
     throw withHint(error, hint);

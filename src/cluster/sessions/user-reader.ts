@@ -33,6 +33,11 @@ export class UserReader<O extends ServedState = ServedState> {
     return this.options.members().flatMap(({ id }) => (hasMissed(id) ? [id] : []));
   }
 
+  /** Lists the users whose changes an HSM has missed, including deleted ones. */
+  listMissed(hsm: HsmId): readonly string[] {
+    return this.table?.hsms[hsm]?.missed ?? [];
+  }
+
   protected async read(): Promise<{ table: Table | undefined; modRevision: number | null }> {
     const entry = await this.options.store.get(KEYSPACE.userTable(this.options.id));
     this.table = entry && decodeTable(entry.value);

@@ -143,17 +143,27 @@ export class ClusterUsers {
   }
 }
 
-/** Checks that an already activated HSM has the same password. */
-async function confirm(channel: Channel, password: string): Promise<void> {
+/** Tries a password with a login, which the HSM counts if it fails. */
+export async function hasPassword(
+  channel: Channel,
+  user: { readonly username: string; readonly password: string },
+): Promise<boolean> {
   const deadline = deadlineIn(LIMITS.request_timeout_ms);
   try {
-    const { session } = await Member.login(channel, { username: USERS.admin, password }, deadline);
+    const { session } = await Member.login(channel, user, deadline);
     await channel.request({ operation: 'logout', fields: {}, session, deadline });
+    return true;
   } catch (error) {
     if (!isKeyspanError(error, 'HsmCredentialsRefused')) throw error;
-    const message = 'An HSM of the cluster is already activated, with another password';
-    throw new KeyspanError('KeyspanRefused', message, { cause: error });
+    return false;
   }
+}
+
+/** Checks that an already activated HSM has the same password. */
+async function confirm(channel: Channel, password: string): Promise<void> {
+  if (await hasPassword(channel, { username: USERS.admin, password })) return;
+  const message = 'An HSM of the cluster is already activated, with another password';
+  throw new KeyspanError('KeyspanRefused', message);
 }
 
 async function activateHsm(

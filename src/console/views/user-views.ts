@@ -19,13 +19,17 @@ export const userViews = (
   UserReport: async ({ cluster: id }) => {
     const cluster = control.find(id);
     const { members } = cluster;
-    if (!members.some(({ channel }) => channel)) return { mtls: describeMtls(cluster) };
+    const absent = members
+      .filter(({ channel }) => !channel)
+      .map(({ id: hsm }) => ({ hsm, missed: cluster.users.listMissed(hsm) }));
+    const known = { mtls: describeMtls(cluster), absent };
+    if (absent.length === members.length) return known;
     // mutual TLS applies to clients; like the cluster's review, this asks the HSMs directly
     const [users, values] = await Promise.all([
       listUsers(cluster),
       queryAllHsms(members, 'quorum-values', {}),
     ]);
-    return { mtls: describeMtls(cluster), users, quorum: groupAnswers(values, (all) => all) };
+    return { ...known, users, quorum: groupAnswers(values, (all) => all) };
   },
 });
 

@@ -31,6 +31,8 @@ export interface MtlsReport {
 
 export interface UserReport {
   readonly mtls: MtlsReport;
+  /** the HSMs that are out of service, with the users whose changes they have missed */
+  readonly absent: readonly { readonly hsm: string; readonly missed: readonly string[] }[];
   /** both are absent if no HSM is active */
   readonly users?: readonly ReportedUser[];
   readonly quorum?: Answers<HsmQuorumValues>;

@@ -267,14 +267,15 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
 
     // the page learns that the user is gone before the button's action has ended
     const held = new Promise<Route>(
-      (resolve) => void tab.page.route('**/UserLogout', resolve, { times: 1 }),
+      (resolve) => void tab.page.route('**/AsAdmin', resolve, { times: 1 }),
     );
     await tab.button('Delete the user').click();
-    const logout = await held;
+    const deletion = await held;
+    const response = await deletion.fetch();
     await tab.comeBack();
     await tab.panel('Deletion').waitFor({ state: 'detached' });
     expect(await tab.page.getByText('not found').count()).toBe(0);
-    await logout.continue();
+    await deletion.fulfill({ response });
     await tab.sees('3 users');
     await tab.page.goBack();
     await tab.sees('There is no HSM user carol');

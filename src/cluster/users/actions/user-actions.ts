@@ -3,6 +3,7 @@ import type { ActivationEvent } from '../../../audit/events.js';
 import { ClusterUsers } from '../cluster-users.js';
 import { USERS } from '../../records/new-cluster.js';
 import type { RunningCluster } from '../../running-cluster.js';
+import { requireSamePassword } from '../repeated-creation.js';
 import { changePassword, createUser, deleteUser } from '../user-changes.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { withKind } from '../../../core/errors/detail.js';
@@ -114,6 +115,8 @@ function userChanges(context: UserContext) {
         const { username, role, password, approval } = user;
         const users = new ClusterUsers({ cluster, secrets });
         await users.requireRoomFor(username);
+        // the HSMs refuse any other role
+        if (session.role === 'admin') await requireSamePassword(cluster, user);
         const isShown = await replacesShownUser(users, user);
         const create = (): Promise<void> =>
           createUser(session, { username, role, password, approval });

@@ -5,7 +5,7 @@ import { ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField, useUnsavedField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
-import type { Action } from '../state/actions.js';
+import { blameFields, type Action } from '../state/actions.js';
 import type { Cluster } from '../state/live.js';
 import { AdminHint } from './admin-hint.js';
 import {
@@ -28,12 +28,19 @@ export function CreateUser({ existing, ...props }: FormProps & { existing?: CliU
   const [name, role, password] = [useField(), useField('crypto-user'), useField()];
   const user = existing ?? { username: name.value.trim(), role: role.value as CliUser['role'] };
   const shown = { ...user, username: user.username || 'NAME' };
+  const create = (admin: Admin): Action =>
+    blameFields(changeUser('create', admin, { ...shown, password: password.value }), {
+      HsmAlreadyExists: [existing ? 'Password' : 'Name'],
+    });
   return (
-    <Panel title={existing ? 'Add it to the other HSMs' : 'New user'}>
+    <Panel
+      aside={existing && 'With the password that it already has'}
+      title={existing ? 'Add it to the other HSMs' : 'New user'}
+    >
       <AdminForm
         {...props}
         submit="Create the user"
-        change={(admin) => changeUser('create', admin, { ...shown, password: password.value })}
+        change={create}
         blocked={user.username === '' && 'Enter a name.'}
       >
         {!existing && (
@@ -102,7 +109,9 @@ interface AdminFormProps extends FormProps {
 /** A form for a change that an admin makes, who is logged in only while it runs. */
 function AdminForm({ cluster, report, change, blocked, children, ...form }: AdminFormProps) {
   const [name, password] = [useField('admin'), useField()];
-  const admins = (report.users ?? []).filter(({ role }) => role === 'admin');
+  const admins = (report.users ?? []).filter(
+    ({ role, locked }) => role === 'admin' && locked !== 'true',
+  );
   const admin = admins.find(({ username }) => username === name.value) ?? admins[0];
   const username = admin?.username ?? name.value;
   const approvals = Math.max(...(report.quorum ?? []).map(({ value }) => value.user));
@@ -120,7 +129,7 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
     >
       <div class="fields">
         {children}
-        {admins.length > 1 && (
+        {(admins.length > 1 || username !== 'admin') && (
           <Choice
             label="Admin"
             choices={admins.map((one) => one.username)}

@@ -1,28 +1,25 @@
-import type { ReportedUser } from '../../../protocol/console/user-views.js';
+import type { ReportedUser, UserReport } from '../../../protocol/console/user-views.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { ChangePassword, CreateUser, DeleteUser, type FormProps } from './user-forms.js';
+import { isLockedOut, Lockout, MissedChanges } from './user-notices.js';
 import { Copies, describeRole, isDisputed, KeyState, LockState } from './user-state.js';
 
 export function UserPage(props: FormProps & { user: ReportedUser }) {
   const { cluster, report, user } = props;
   const { username } = user;
   const list = link('users', { cluster: cluster.id });
-  // a user with two roles is repaired one role at a time
-  const role = user.copies.find(({ value }) => value)?.value?.role;
-  const isReserved = cluster.isForKms && username === 'kmsuser';
-  const target =
-    !isReserved && (role === 'admin' || role === 'crypto-user') ? { username, role } : undefined;
-  const advice = adviseOn(user);
+  const advice = adviseOn(user, report);
   return (
     <Page
       title={username}
       badge={<LockState user={user} />}
       summary={<a href={list}>All users of {cluster.id}</a>}
     >
-      {advice && <Notice tone="warn">{advice}</Notice>}
+      {isLockedOut(report) ? <Lockout /> : advice && <Notice tone="warn">{advice}</Notice>}
+      <MissedChanges report={report} only={username} />
       {username === 'kmsuser' && <DependentStore cluster={cluster.id} />}
       <div class="columns">
         <Panel title="Overview">
@@ -39,20 +36,34 @@ export function UserPage(props: FormProps & { user: ReportedUser }) {
           <Copies user={user} />
         </Panel>
       </div>
-      {target && user['cluster-coverage'] === 'inconsistent' && (
-        <CreateUser cluster={cluster} report={report} existing={target} />
-      )}
-      {target ? (
-        <div class="columns">
-          <ChangePassword {...props} target={target} />
-          <DeleteUser {...props} target={target} onDone={() => (location.hash = list)} />
-        </div>
-      ) : (
-        <p class="muted">
-          {isReserved ? 'KMS' : 'CloudHSM itself'} logs in as this user, so it cannot be changed.
-        </p>
-      )}
+      {!isLockedOut(report) && <Changes {...props} />}
     </Page>
+  );
+}
+
+function Changes({ user, ...props }: FormProps & { user: ReportedUser }) {
+  const { cluster } = props;
+  const { username } = user;
+  // a user with two roles is repaired one role at a time
+  const role = user.copies.find(({ value }) => value)?.value?.role;
+  const isReserved = cluster.isForKms && username === 'kmsuser';
+  if (isReserved || (role !== 'admin' && role !== 'crypto-user')) {
+    return (
+      <p class="muted">
+        {isReserved ? 'KMS' : 'CloudHSM itself'} logs in as this user, so it cannot be changed.
+      </p>
+    );
+  }
+  const target = { username, role };
+  const showList = () => (location.hash = link('users', { cluster: cluster.id }));
+  return (
+    <>
+      {user['cluster-coverage'] === 'inconsistent' && <CreateUser {...props} existing={target} />}
+      <div class="columns">
+        <ChangePassword {...props} target={target} />
+        <DeleteUser {...props} target={target} onDone={showList} />
+      </div>
+    </>
   );
 }
 
@@ -68,7 +79,7 @@ function DependentStore({ cluster }: { cluster: string }) {
 }
 
 /** The repairs of docs/reference/cloudhsm-cli.md, "Users that differ". */
-function adviseOn(user: ReportedUser): string | undefined {
+function adviseOn(user: ReportedUser, { absent }: UserReport): string | undefined {
   if (user.role === 'inconsistent') {
     return 'The HSMs give this user different roles. Delete it once for each, and create it again.';
   }
@@ -78,6 +89,8 @@ function adviseOn(user: ReportedUser): string | undefined {
   if (user.locked !== 'false') {
     return 'Too many wrong passwords have locked this user. A new password unlocks it.';
   }
-  if (!isDisputed(user)) return undefined;
+  const isBack = (id: string): boolean => absent.every(({ hsm }) => hsm !== id);
+  // `MissedChanges` covers the HSMs that are out of service
+  if (user.copies.length <= 1 && !user['missed-by']?.some(isBack)) return undefined;
   return 'An HSM missed a change to this user. Repeat that change while the HSM is active.';
 }

@@ -13,6 +13,7 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { MutualTls, Quorums } from './policies.js';
 import { CreateUser } from './user-forms.js';
+import { isLockedOut, Lockout, MissedChanges } from './user-notices.js';
 import { UserPage } from './user-page.js';
 import {
   Copies,
@@ -45,7 +46,8 @@ function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluste
     const list = <a href={link('users', { cluster: cluster.id })}>All users of {cluster.id}</a>;
     return <NotFound noun="HSM user" name={wanted} list={list} />;
   }
-  const create = report?.users && (
+  const canCreate = report?.users !== undefined && !isLockedOut(report);
+  const create = canCreate && (
     <NewButton isOpen={isCreating} setOpen={setCreating}>
       New user
     </NewButton>
@@ -61,7 +63,9 @@ function ClusterUsers({ cluster, all }: { cluster: Cluster; all: readonly Cluste
         linkTo={(id) => link('users', { cluster: id })}
       />
       <ErrorNotice error={error} />
-      {report?.users && isCreating && (
+      {report && isLockedOut(report) && <Lockout />}
+      {report && <MissedChanges report={report} />}
+      {canCreate && isCreating && (
         <CreateUser cluster={cluster} report={report} onDone={() => setCreating(false)} />
       )}
       {report && <Users cluster={cluster} report={report} />}

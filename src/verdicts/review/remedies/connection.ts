@@ -122,8 +122,11 @@ export function renewKmsUser(plan: Plan): void {
     const listed = plan.given.evidence
       .listKnown('users')
       .find(({ username }) => username === KMS_USER);
-    if (differs(listed?.['cluster-coverage'])) completeCreation(plan, user);
-    resetPassword(plan, user, `Give kmsuser a new password. ${PASSWORD_RULE}`);
+    const isPartial = differs(listed?.['cluster-coverage']);
+    const remark = isPartial ? ' The HSMs that lack the user may report an error.' : '';
+    // the creation needs the password that the other HSMs have, and KMS may have changed that
+    resetPassword(plan, user, `Give kmsuser a new password. ${PASSWORD_RULE}${remark}`);
+    if (isPartial) completeCreation(plan, user);
   } else {
     createUser(plan, `Create kmsuser with a new password. ${PASSWORD_RULE}`, {
       name: KMS_USER,
