@@ -56,6 +56,12 @@ const toRegionCluster = ({
   ClusterCertificate: (Certificates as Fields)['ClusterCertificate'] ?? null,
 });
 
+/** Once the clock has been moved back, the dates alone do not show which backup is the latest. */
+function addRewind({ hsms }: AwsOptions, backup: Fields): Fields {
+  const rewoundMs = hsms.backups.find(String(backup['BackupId']))?.rewoundMs;
+  return rewoundMs ? { ...backup, KeyspanRewoundMs: rewoundMs } : backup;
+}
+
 async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster): Promise<Fields> {
   const [cloudHsm, ec2] = [createCloudHsmService(options), createEc2Service(options)];
   const principal = parsePrincipal(rootArn(record.account));
@@ -79,13 +85,16 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
     } while (page['NextToken']);
     return items;
   };
+  const listBackups = async (region: string): Promise<Fields> => ({
+    Backups: (await listAll('Backups', region)).map((backup) => addRewind(options, backup)),
+  });
   const ofVpc = new Map([
     ['Filter.1.Name', 'vpc-id'],
     ['Filter.1.Value.1', record.vpcId],
   ]);
   const outputs: Record<string, unknown> = {
     clusters: await ask(cloudHsm, 'DescribeClusters', { Filters: { clusterIds: [id] } }),
-    backups: { Backups: await listAll('Backups', record.region) },
+    backups: await listBackups(record.region),
     'security-groups': renameAsCli(await ask(ec2, 'DescribeSecurityGroups', ofVpc)),
     subnets: renameAsCli(await ask(ec2, 'DescribeSubnets', ofVpc)),
     'route-tables': renameAsCli(await ask(ec2, 'DescribeRouteTables', ofVpc)),
@@ -99,8 +108,7 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
   }
   const own = options.hsms.backups.present().filter(({ account }) => account === record.account);
   const others = new Set(own.map(({ region }) => region).filter((one) => one !== record.region));
-  for (const region of others)
-    outputs[`backups-${region}`] = { Backups: await listAll('Backups', region) };
+  for (const region of others) outputs[`backups-${region}`] = await listBackups(region);
   if (others.size === 0) outputs['backups-elsewhere'] = { Backups: [] };
   return outputs;
 }

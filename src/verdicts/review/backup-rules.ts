@@ -11,6 +11,7 @@ import {
   listOwn,
   newestFirst,
   parseCertificates,
+  takenAt,
   type Backup,
   type Case,
 } from './case.js';
@@ -27,7 +28,7 @@ const MAX_AGE_MS = 2 * DAY_MS;
 function* compareWithAnchors(given: Case, copy: Backup): Iterable<Issue> {
   if (given.cluster.Hsms.length === 0 && !given.evidence.find('anchors')) {
     const [final] = listOwn(given.evidence.need('backups'), given.cluster.ClusterId);
-    if (final && copy.CreateTimestamp >= final.CreateTimestamp) return;
+    if (final && takenAt(copy) >= takenAt(final)) return;
     throw new Unchecked('the copy is not of the last backup, and no HSM can list the anchors');
   }
   const starts = given.evidence
@@ -213,7 +214,7 @@ export const BACKUP_RULES = {
       if (!original || !newest)
         throw new Unchecked('it needs describe-backups with the backups of the source cluster');
       const newer = ofSource.find(
-        ({ CreateTimestamp: ms }) => ms > original.CreateTimestamp && ms <= restoredMs,
+        (one) => takenAt(one) > takenAt(original) && one.CreateTimestamp <= restoredMs,
       );
       if (newer)
         yield {

@@ -62,7 +62,11 @@ export function listZones({ SubnetMapping, Hsms }: Item<'clusters'>): string[] {
 export const isReady = ({ BackupState }: Backup): boolean => BackupState === 'READY';
 export const isCopy = (backup: Backup): boolean =>
   Boolean(backup.SourceBackup ?? backup.SourceCluster);
-export const newestFirst = (a: Backup, b: Backup): number => b.CreateTimestamp - a.CreateTimestamp;
+
+/** Orders backups. On AWS it is their date, but Keyspan's clock can be moved back. */
+export const takenAt = ({ CreateTimestamp, KeyspanRewoundMs = 0 }: Backup): number =>
+  CreateTimestamp + KeyspanRewoundMs;
+export const newestFirst = (a: Backup, b: Backup): number => takenAt(b) - takenAt(a);
 
 /** The usable backups that a cluster has taken itself, newest first. */
 export const listOwn = (backups: readonly Backup[], cluster: string | undefined): Backup[] =>

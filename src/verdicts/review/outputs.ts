@@ -76,6 +76,8 @@ const backup = open({
   BackupState: oneOf<string>(...BACKUP_STATES),
   ClusterId: maybe,
   CreateTimestamp: time,
+  /** only in the daemon's evidence: how far its clock had been moved back before this backup */
+  KeyspanRewoundMs: optional(number),
   DeleteTimestamp: optional(time),
   SourceBackup: maybe,
   SourceCluster: maybe,
