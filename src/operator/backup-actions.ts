@@ -8,13 +8,13 @@ import { describeLost } from '../cluster/repair/lost-keys.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { RequiredWaits } from '../core/tasks/required-waits.js';
-import type { BackupStatus } from '../protocol/keyspan/backup-actions.js';
+import type { BackupStatus, ListedBackup } from '../protocol/keyspan/backup-actions.js';
 import type { OperatorHandlers } from './server.js';
 import type { NameLost } from './diagnosis/key-troubles.js';
 
 export interface BackupActionsOptions {
   readonly backups: BackupRequests;
-  readonly jobs: Pick<BackupJobs, 'create'>;
+  readonly jobs: Pick<BackupJobs, 'create' | 'purge'>;
   readonly control: Pick<ControlPlane, 'find'>;
   readonly events: Events;
   readonly waits?: RequiredWaits | undefined;
@@ -59,7 +59,13 @@ export function backupHandlers(options: BackupActionsOptions) {
     },
     BackupList: async () => {
       const records = backups.present().toSorted((a, b) => takenAt(a) - takenAt(b));
-      return { backups: records.map(toBackupStatus) };
+      const ends = new Map(jobs.purge.listEnds().map(({ record, atMs }) => [record.id, atMs]));
+      return {
+        backups: records.map((record) => ({
+          ...toBackupStatus(record),
+          ...describeEnd(record, ends.get(record.id)),
+        })),
+      };
     },
     BackupShow: async ({ id }) => {
       const record = backups.find(id);
@@ -80,6 +86,15 @@ export function backupHandlers(options: BackupActionsOptions) {
       return toBackupStatus(record);
     },
   } satisfies Partial<OperatorHandlers>;
+}
+
+function describeEnd(
+  { neverExpires, deleteMs }: BackupRecord,
+  atMs: number | undefined,
+): Omit<ListedBackup, keyof BackupStatus> {
+  if (atMs === undefined) return { neverExpires };
+  const date = new Date(atMs).toISOString();
+  return deleteMs === null ? { neverExpires, expires: date } : { neverExpires, purges: date };
 }
 
 /** Rejects relative paths, because the daemon has a different working directory. */

@@ -2,9 +2,7 @@ import type { Kms } from '../aws/kms/kms.js';
 import { simulatedMs } from '../aws/kms/records/records.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
-import type { ClockStatus } from '../protocol/keyspan/operator.js';
-
-export type ClockEffects = Pick<ClockStatus, 'destroyed' | 'postponed'>;
+import type { ClockEffects } from '../protocol/keyspan/operator.js';
 
 interface LossParts {
   readonly kms: Kms;
@@ -15,9 +13,10 @@ interface LossParts {
 
 /**
  * Notes what a move of the clock could destroy, while its names can still be looked up.
- * @returns a function to call after the move, which lists what is gone or due to go
+ * @returns a function to call after the move, which lists what is gone or due to go. Given a
+ * distance, it lists what would go if the clock were advanced by that much
  */
-export function watchLosses(parts: LossParts): () => Promise<ClockEffects> {
+export function watchLosses(parts: LossParts): (aheadMs?: number) => Promise<ClockEffects> {
   const { inventory } = parts.kms;
   const startMs = parts.simulated();
   const earlierBackups = parts.backups.present();
@@ -26,12 +25,12 @@ export function watchLosses(parts: LossParts): () => Promise<ClockEffects> {
     goneAtMs,
     expiryMs: simulatedMs(imported?.nextExpiry ?? Infinity),
   }));
-  return async () => {
-    const nowMs = parts.simulated();
+  return async (aheadMs = 0) => {
+    const nowMs = parts.simulated() + aheadMs;
     const isPassed = (atMs: number): boolean => startMs < atMs && atMs <= nowMs;
     const deleted = ending.filter(({ goneAtMs }) => isPassed(goneAtMs));
     const expired = ending.filter((key) => isPassed(key.expiryMs) && !isPassed(key.goneAtMs));
-    const backups = await parts.jobs.purge.selectExpiring(earlierBackups);
+    const backups = await parts.jobs.purge.selectExpiring(earlierBackups, aheadMs);
     const due = {
       keys: deleted.map(({ name }) => name),
       materials: expired.map(({ name }) => name),

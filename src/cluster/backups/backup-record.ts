@@ -194,26 +194,44 @@ export function listOverdue(
   getRetentionDays: (cluster: ClusterId) => number | undefined,
   rewoundMs: number,
 ): BackupRecord[] {
+  const ends = listEnds(records, getRetentionDays, rewoundMs);
+  return ends.filter(({ atMs }) => nowMs >= atMs).map(({ record }) => record);
+}
+
+/** The simulated time at which a backup expires, or at which a deleted one is purged. */
+export interface BackupEnd {
+  readonly record: BackupRecord;
+  readonly atMs: number;
+}
+
+/** Leaves out the backups that have no end. It makes no exception for a cluster's latest backup. */
+export function listEnds(
+  records: readonly BackupRecord[],
+  getRetentionDays: (cluster: ClusterId) => number | undefined,
+  rewoundMs: number,
+): BackupEnd[] {
   // Only its newest backup tells a cluster's last policy to an import, or to a backup whose
   // cluster was deleted by Keyspan 0.12.0 or earlier.
   const oldestFirst = records.toSorted((a, b) => newestContentsFirst(b, a));
   const lastPolicies = new Map(oldestFirst.map((record) => [record.cluster, record.retentionDays]));
   const findDays = ({ cluster, retentionDays }: BackupRecord): number =>
     getRetentionDays(cluster) ?? Math.max(retentionDays, lastPolicies.get(cluster) ?? 0);
-  return records.filter((record) => isOverdue(record, nowMs, findDays(record), rewoundMs));
+  return records.flatMap((record) => {
+    const atMs = findEndMs(record, findDays(record), rewoundMs);
+    return atMs === undefined ? [] : [{ record, atMs }];
+  });
 }
 
-function isOverdue(
+function findEndMs(
   record: BackupRecord,
-  nowMs: number,
   retentionDays: number,
   rewoundMs: number,
-): boolean {
+): number | undefined {
   const { source, neverExpires, deleteMs, createdMs, copiedMs } = record;
-  if (deleteMs !== null) return nowMs + rewoundMs >= deleteMs;
-  if (source !== null || neverExpires || !isComplete(record)) return false;
+  if (deleteMs !== null) return deleteMs - rewoundMs;
+  if (source !== null || neverExpires || !isComplete(record)) return undefined;
   // count from the import, or an old file would be deleted again as soon as it is imported
-  return nowMs >= (copiedMs ?? createdMs) + retentionDays * DAY_MS;
+  return (copiedMs ?? createdMs) + retentionDays * DAY_MS;
 }
 
 /**

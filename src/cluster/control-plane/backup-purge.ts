@@ -4,8 +4,9 @@ import type { Logger } from '../../core/logs/log.js';
 import {
   excess,
   expired,
-  listOverdue,
+  listEnds,
   listPossiblyLatest,
+  type BackupEnd,
   type BackupRecord,
 } from '../backups/backup-record.js';
 import { isInService } from '../keys/key-diagnosis.js';
@@ -65,9 +66,9 @@ export class BackupPurge {
   }
 
   /** The backups that clusters are being restored from or may roll back to. */
-  #listSources(): BackupId[] {
+  #listSources(aheadMs = 0): BackupId[] {
     const { clusters, steady } = this.#options;
-    return clusters().flatMap(({ record }) => listRestoreSources(record, steady()));
+    return clusters().flatMap(({ record }) => listRestoreSources(record, steady() + aheadMs));
   }
 
   /** The backups that may hold a key that KMS's own clusters have lost. */
@@ -90,23 +91,32 @@ export class BackupPurge {
   }
 
   /**
-   * Selects the backups that the next pass will remove. That includes a cluster's latest backup if
-   * it is overdue, because the pass first takes a newer one. It also includes an overdue backup
-   * that is still being written.
+   * Lists when backups will be removed, unless a restore or a lost key needs them then. A cluster's
+   * latest backup has an end only if a newer one can be taken first. A backup that is still being
+   * written counts as complete.
    */
-  async selectExpiring(candidates: readonly BackupRecord[]): Promise<BackupRecord[]> {
-    const { clusters, simulated, rewound } = this.#options;
-    if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
+  listEnds(candidates: readonly BackupRecord[] = this.#options.backups.present()): BackupEnd[] {
+    const { clusters, rewound } = this.#options;
     const records = candidates.map((one) => ({ ...one, readyMs: one.readyMs ?? one.createdMs }));
-    const overdue = listOverdue(records, simulated(), this.#getRetentionDays, rewound());
-    const expiring = overdue.filter((record) => {
-      const cluster = clusters().find(({ id }) => id === record.cluster);
-      const isRenewed = cluster !== undefined && !findObstacle(cluster);
-      return isRenewed || !listPossiblyLatest(record.cluster, records).includes(record.id);
-    });
-    if (expiring.length === 0) return [];
-    const needed = new Set([...this.#listSources(), ...(await this.#listAllLastCopies())]);
-    return expiring.filter(({ id }) => !needed.has(id));
+    const isRenewed = (id: ClusterId): boolean =>
+      clusters().some((cluster) => cluster.id === id && !findObstacle(cluster));
+    const owners = [...new Set(records.map(({ cluster }) => cluster))];
+    const last = owners.flatMap((id) => (isRenewed(id) ? [] : listPossiblyLatest(id, records)));
+    const ends = listEnds(records, this.#getRetentionDays, rewound());
+    return ends.filter(({ record }) => !last.includes(record.id));
+  }
+
+  /**
+   * Selects the backups that the next pass will remove.
+   * @param aheadMs to ask about a pass after the clock has been advanced by this much
+   */
+  async selectExpiring(candidates: readonly BackupRecord[], aheadMs = 0): Promise<BackupRecord[]> {
+    const { clusters, simulated } = this.#options;
+    if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
+    const overdue = this.listEnds(candidates).filter(({ atMs }) => atMs <= simulated() + aheadMs);
+    if (overdue.length === 0) return [];
+    const needed = new Set([...this.#listSources(aheadMs), ...(await this.#listAllLastCopies())]);
+    return overdue.map(({ record }) => record).filter(({ id }) => !needed.has(id));
   }
 
   async removeExpired(): Promise<void> {

@@ -3,6 +3,7 @@ import type { Events } from '../../audit/events.js';
 import type { AwsService } from '../../aws/endpoint/service.js';
 import type { S3 } from '../../aws/s3/s3.js';
 import type { ServedClusters } from '../../cluster/clusters.js';
+import type { BackupJobs } from '../../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import type { ControlPlane } from '../../cluster/control-plane/control-plane.js';
 import type { ResourceTags } from '../../cluster/records/resource-tags.js';
@@ -55,6 +56,7 @@ export interface ViewParts extends Pick<ConsoleParts, 'kms'>, SimulatedTime {
   readonly hsms: Omit<ServedClusters, 'control'> & {
     readonly control: ControlPlane;
     readonly backups: BackupRequests;
+    readonly jobs: BackupJobs;
   };
   readonly secrets: Secrets;
   readonly callers: Callers;

@@ -2,6 +2,7 @@ import {
   BACKUP_INTERVAL_MS,
   findLatestTakenHere,
   takenAt,
+  type BackupEnd,
 } from '../../cluster/backups/backup-record.js';
 import type { RunningCluster } from '../../cluster/running-cluster.js';
 import { tryOr } from '../../core/fallback.js';
@@ -24,9 +25,15 @@ export function listDue({ kms, hsms, steady, rewound }: ViewParts): DueItem[] {
   const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > steady());
   const keys = kms.jobs.listDueKeys(LIMITS.console_due_max).flatMap((due) => describeDue(kms, due));
   const dated = [...nextBackups, ...steps].map((one) => ({ ...one, atMs: one.atMs - rewound() }));
-  const all = [...keys, ...dated];
+  const all = [...keys, ...dated, ...hsms.jobs.purge.listEnds().map(describeEnd)];
   return all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
 }
+
+const describeEnd = ({ record, atMs }: BackupEnd): DueItem => ({
+  atMs,
+  kind: record.deleteMs === null ? 'backup-expiry' : 'backup-purge',
+  resource: record.id,
+});
 
 /** The steps that take time under `--time-scale`. */
 const listSteps = ({ id, record, members }: RunningCluster): DueItem[] => [

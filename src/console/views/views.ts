@@ -6,6 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { inspectClaim, verifyHsmIdentity } from '../server/certificate-report.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { parsePrincipal } from '../../auth/principal.js';
+import { watchLosses } from '../../operator/clock-losses.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
 import { userViews } from './user-views.js';
@@ -16,8 +17,10 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
   ...objectViews(parts.s3, (arn) => parts.kms.inventory.listAliases(arn)),
   ...userViews(parts.hsms.control),
+  ClockPreview: ({ byMs }) =>
+    watchLosses({ ...parts.hsms, kms: parts.kms, simulated: parts.simulated })(byMs),
   CloudHsmCall: callCloudHsm(parts),
-  DueList: async () => ({ items: listDue(parts) }),
+  DueList: async () => ({ nowMs: parts.simulated(), items: listDue(parts) }),
   KeyStoreList: async () => ({ stores: parts.listKeyStores() }),
   PrincipalList: async ({ account }) => {
     const { directory } = parts.callers;

@@ -7,7 +7,7 @@ import { keyReference } from '../hsm/key-schemas.js';
 import { action, returns, type JsonParams, type Results } from '../action.js';
 import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
 import { APPLICATION_VIEWS } from './application-views.js';
-import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
+import type { ClockEffects, OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
 import type { KeyStoreSummary } from '../keyspan/key-stores.js';
 import { OBJECT_VIEWS } from './object-views.js';
 import type { SEQUENCES } from './sequences.js';
@@ -32,6 +32,11 @@ export const CONSOLE_VIEWS = {
     }),
     returns<AuditPage>(),
   ),
+  /** what advancing the clock would destroy */
+  ClockPreview: action(
+    object({ byMs: int({ min: 0, max: LIMITS.simulated_offset_max_ms }) }),
+    returns<ClockEffects>(),
+  ),
   /** what `keyspan aws cloudhsmv2` does, as the root of the given account */
   CloudHsmCall: action(
     object({
@@ -43,7 +48,7 @@ export const CONSOLE_VIEWS = {
     returns<object>(),
     { console: 'button' },
   ),
-  DueList: action(object({}), returns<{ readonly items: readonly DueItem[] }>()),
+  DueList: action(object({}), returns<DueList>()),
   /** without `claim`, the certificates that the cluster was initialized with */
   InspectClaim: action(
     object({ cluster, claim: optional(object({ signedCert: pem, trustAnchor: pem })) }),
@@ -79,11 +84,25 @@ export interface AuditPage {
   readonly unsearched: number;
 }
 
+export interface DueList {
+  /** the simulated time at which the list was made */
+  readonly nowMs: number;
+  readonly items: readonly DueItem[];
+}
+
 /** Something that will happen when the simulated clock reaches a certain time. */
 export interface DueItem {
   readonly atMs: number;
-  readonly kind: 'rotation' | 'deletion' | 'expiry' | 'backup' | 'cluster-step' | 'hsm-step';
-  /** the ARN of a key, or the id of a cluster or HSM */
+  readonly kind:
+    | 'rotation'
+    | 'deletion'
+    | 'expiry'
+    | 'backup'
+    | 'backup-expiry'
+    | 'backup-purge'
+    | 'cluster-step'
+    | 'hsm-step';
+  /** the ARN of a key, or the id of a cluster, HSM or backup */
   readonly resource: string;
   /** an alias of the key */
   readonly name?: string | undefined;

@@ -20,6 +20,14 @@ export interface BackupStatus {
   readonly copied?: string;
 }
 
+export interface ListedBackup extends BackupStatus {
+  readonly neverExpires: boolean;
+  /** when its retention period ends; absent if it is deleted, or is kept beyond that */
+  readonly expires?: string;
+  /** when its deletion becomes final; absent unless it is deleted */
+  readonly purges?: string;
+}
+
 export interface CreatedBackup extends BackupStatus {
   /** the number of lost keys that were left out, and the first of them; absent if there are none */
   readonly lost?: number;
@@ -94,7 +102,8 @@ export const BACKUP_ACTIONS = {
       console: 'button',
     },
   ),
-  BackupList: action(object({}), returns<{ readonly backups: readonly BackupStatus[] }>(), {
+  /** in the order in which they were taken. After the clock has gone back, their dates differ */
+  BackupList: action(object({}), returns<{ readonly backups: readonly ListedBackup[] }>(), {
     console: 'read',
   }),
   BackupShow: action(object({ id: text({ max: 64 }) }), returns<BackupDetails>()),

@@ -291,6 +291,8 @@ export interface ClockStatus {
   readonly postponed?: Omit<ClockLosses, 'backups'>;
 }
 
+export type ClockEffects = Pick<ClockStatus, 'destroyed' | 'postponed'>;
+
 export interface ClockLosses {
   /** the KMS keys that have reached their deletion date */
   readonly keys: readonly NamedKmsKey[];

@@ -95,7 +95,8 @@ test('the limit on backups spares the last one taken here', async () => {
 
 test('the deletion of a cluster names the last backup taken here, or else an import', async () => {
   const imported = await importFromCopy(await backUpNewKey());
-  const { BackupList } = backupHandlers({ backups, steady: fixture.time.steady } as never);
+  const jobs = { purge: { listEnds: () => [] } };
+  const { BackupList } = backupHandlers({ backups, jobs, steady: fixture.time.steady } as never);
   const advise = async (): Promise<string> => {
     const backup = findFinalBackup(fixture.own.id, (await BackupList()).backups);
     assert(backup);

@@ -17,6 +17,13 @@ export const deleteBackup = (backup: BackupStatus): Action => changeBackup(backu
 /** AWS's RestoreBackup only undoes a deletion. */
 export const undeleteBackup = (backup: BackupStatus): Action => changeBackup(backup, 'Restore');
 
+export function setNeverExpires(backup: BackupStatus, NeverExpires: boolean): Action {
+  const option = NeverExpires ? '--never-expires' : '--no-never-expires';
+  const words = sh`modify-backup-attributes --backup-id ${backup.id} ${option}`;
+  const params = { BackupId: backup.id, NeverExpires };
+  return callCloudHsm(backup, cloudHsmCommand(backup, words), 'ModifyBackupAttributes', params);
+}
+
 export const createFromBackup = ({ id }: BackupStatus, hsms: number) =>
   defineAction(sh`keyspan cluster create --from-backup ${id} --hsms ${hsms}`, 'ClusterRestore', {
     backup: id,

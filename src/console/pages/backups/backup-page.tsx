@@ -1,4 +1,4 @@
-import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
+import type { BackupStatus, ListedBackup } from '../../../protocol/keyspan/backup-actions.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, useField } from '../components/fields.js';
 import { Details, Notice, Page, Panel } from '../components/layout.js';
@@ -8,6 +8,7 @@ import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
 import { createFromBackup, deleteBackup, undeleteBackup } from './backup-actions.js';
+import { Retention } from './retention.js';
 
 /** The cluster that a backup was taken of. */
 export function Source({ id }: { id: string }) {
@@ -22,7 +23,7 @@ export function Source({ id }: { id: string }) {
   );
 }
 
-export function BackupPage({ backup }: { backup: BackupStatus }) {
+export function BackupPage({ backup }: { backup: ListedBackup }) {
   const { id, state, cluster, account, region, created } = backup;
   return (
     <Page
@@ -33,18 +34,21 @@ export function BackupPage({ backup }: { backup: BackupStatus }) {
     >
       {state === 'PENDING_DELETION' && (
         <Notice tone="warn">
-          This backup is removed seven days after its deletion. Until then you can undo that.
+          This backup is purged seven days after its deletion. Until then you can undo that.
         </Notice>
       )}
-      <Panel title="Overview">
-        <Details
-          items={[
-            ['Cluster', <Source id={cluster} />],
-            ['Created', `${formatDateTime(created)} UTC`],
-            ['Location', `${region}, account ${account}`],
-          ]}
-        />
-      </Panel>
+      <div class="columns">
+        <Panel title="Overview">
+          <Details
+            items={[
+              ['Cluster', <Source id={cluster} />],
+              ['Created', `${formatDateTime(created)} UTC`],
+              ['Location', `${region}, account ${account}`],
+            ]}
+          />
+        </Panel>
+        <Retention backup={backup} />
+      </div>
       {state === 'READY' && <Restore backup={backup} />}
     </Page>
   );

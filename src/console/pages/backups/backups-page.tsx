@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { BackupStatus } from '../../../protocol/keyspan/backup-actions.js';
+import type { ListedBackup } from '../../../protocol/keyspan/backup-actions.js';
 import { ActionForm } from '../components/action-button.js';
 import { Choice, useField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
@@ -16,14 +16,27 @@ import { useQuery } from '../state/query.js';
 import { link, params } from '../state/route.js';
 import { BackupPage, Source } from './backup-page.js';
 import { createBackup } from './backup-actions.js';
+import { describeEnd } from './retention.js';
 import { isUsable } from '../../../protocol/cloudhsm/usable-states.js';
 
-const COLUMNS: readonly Column<BackupStatus>[] = [
+interface Row extends ListedBackup {
+  /** its place in the order in which the backups were taken */
+  readonly order: number;
+}
+
+const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'Backup',
-    class: 'mono',
     value: ({ id }) => id,
-    cell: ({ id }) => <a href={link('backups', { id })}>{id}</a>,
+    cell: (backup) => (
+      <>
+        <a class="mono" href={link('backups', { id: backup.id })}>
+          {backup.id}
+        </a>
+        <span class="backup-dates muted">{formatDateTime(backup.created)}</span>
+        <span class="backup-dates muted">{describeEnd(backup)}</span>
+      </>
+    ),
   },
   { title: 'State', value: ({ state }) => state, cell: ({ state }) => <Status state={state} /> },
   {
@@ -36,8 +49,14 @@ const COLUMNS: readonly Column<BackupStatus>[] = [
   {
     title: 'Created',
     class: 'wide muted',
-    value: ({ created }) => Date.parse(created),
+    value: ({ order }) => order,
     cell: ({ created }) => formatDateTime(created),
+  },
+  {
+    title: 'Retention',
+    class: 'wide muted',
+    value: ({ expires, purges }) => expires ?? purges ?? 'never',
+    cell: describeEnd,
   },
   {
     title: 'Actions',
@@ -50,6 +69,9 @@ const COLUMNS: readonly Column<BackupStatus>[] = [
       ),
   },
 ];
+
+const hasDatesOutOfOrder = (backups: readonly ListedBackup[]): boolean =>
+  backups.some(({ created }, at) => created < (backups[at - 1]?.created ?? ''));
 
 export function BackupsPage() {
   const [isCreating, setCreating] = useState(false);
@@ -75,6 +97,12 @@ export function BackupsPage() {
     >
       <ErrorNotice error={error} />
       {isCreating && <CreateBackup onDone={() => setCreating(false)} />}
+      {data && hasDatesOutOfOrder(data.backups) && (
+        <p class="muted">
+          The clock was moved back, so some backups have later dates than those taken after them.
+          Created sorts by the order in which they were taken.
+        </p>
+      )}
       {data && (
         <List
           title="All backups"
@@ -82,7 +110,7 @@ export function BackupsPage() {
           name="backups"
           sort="-Created"
           columns={COLUMNS}
-          rows={data.backups}
+          rows={data.backups.map((backup, order) => ({ ...backup, order }))}
           rowKey={({ id }) => id}
           empty={
             <Empty title="No backups yet">

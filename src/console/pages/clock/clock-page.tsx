@@ -1,6 +1,7 @@
+import { useEffect } from 'preact/hooks';
 import { shortenArn } from '../../../core/arn.js';
 import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
-import { sh } from '../../../core/text/shell-words.js';
+import { KMS_LIMITS } from '../../../core/limits/kms.js';
 import type { DueItem } from '../../../protocol/console/api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Choice, TextField, useField } from '../components/fields.js';
@@ -8,38 +9,31 @@ import { KeyName } from '../components/key-name.js';
 import { Details, Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import type { Column } from '../components/table.js';
-import { defineAction } from '../state/actions.js';
-import { formatDateTime, formatDuration } from '../state/format.js';
-import { frame, simulatedMs } from '../state/live.js';
+import { formatCount, formatDateTime, formatDuration } from '../state/format.js';
+import { frame } from '../state/live.js';
 import { useQuery } from '../state/query.js';
+import { link } from '../state/route.js';
+import { advance, lastEffects, reset, UNIT_MS, type Unit } from './clock-moves.js';
+import { LossesBehind } from './losses.js';
 
-const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 } as const;
-type Unit = keyof typeof UNIT_MS;
-
-const advance = (count: number, unit: Unit) =>
-  defineAction(sh`keyspan clock advance ${count}${unit}`, 'ClockAdvance', {
-    byMs: count * UNIT_MS[unit],
-  });
-
-const LOSSES =
-  'To keep a key, cancel its deletion first. To keep a backup, set NeverExpires on it. Keys, ' +
-  'imported material and backups whose time runs out are destroyed, and a reset does not bring ' +
-  'them back.';
+const UNIT_NAMES: Readonly<Record<Unit, string>> = { d: 'days', h: 'hours', m: 'minutes' };
 
 const KINDS: Readonly<Record<DueItem['kind'], string>> = {
   rotation: 'Key is rotated',
   deletion: 'Key is destroyed',
   expiry: 'Imported material expires',
   backup: 'Daily backup',
+  'backup-expiry': 'Backup expires',
+  'backup-purge': 'Deleted backup is purged',
   'cluster-step': 'Cluster changes state',
   'hsm-step': 'HSM changes state',
 };
 
-const COLUMNS: readonly Column<DueItem>[] = [
+const listColumns = (nowMs: number): Column<DueItem>[] => [
   {
     title: 'Due in',
     value: ({ atMs }) => atMs,
-    cell: ({ atMs }) => (atMs > simulatedMs() ? formatDuration(atMs - simulatedMs()) : 'overdue'),
+    cell: ({ atMs }) => (atMs > nowMs ? formatDuration(atMs - nowMs) : 'overdue'),
   },
   { title: 'Time (UTC)', class: 'muted wide', cell: ({ atMs }) => formatDateTime(atMs) },
   { title: 'Event', cell: ({ kind }) => KINDS[kind], value: ({ kind }) => KINDS[kind] },
@@ -47,18 +41,24 @@ const COLUMNS: readonly Column<DueItem>[] = [
     title: 'Resource',
     class: 'fill',
     value: ({ resource, name }) => name ?? shortenArn(resource),
-    cell: ({ resource, name }) =>
-      resource.startsWith('arn:') ? (
-        <KeyName arn={resource} aliases={name ? [name] : []} />
-      ) : (
-        <code>{resource}</code>
-      ),
+    cell: (item) => <Resource item={item} />,
   },
-  { title: 'Clock', class: 'end wide', cell: (item) => <AdvanceTo item={item} /> },
+  { title: 'Clock', class: 'end wide', cell: (item) => <AdvanceTo item={item} nowMs={nowMs} /> },
 ];
+
+function Resource({ item: { kind, resource, name } }: { item: DueItem }) {
+  if (resource.startsWith('arn:')) return <KeyName arn={resource} aliases={name ? [name] : []} />;
+  if (kind !== 'backup-expiry' && kind !== 'backup-purge') return <code>{resource}</code>;
+  return (
+    <a class="mono" href={link('backups', { id: resource })}>
+      {resource}
+    </a>
+  );
+}
 
 export function ClockPage() {
   const { data, error } = useQuery('DueList', {});
+  useEffect(() => () => void (lastEffects.value = undefined), []);
   return (
     <Page
       title="Clock"
@@ -68,6 +68,7 @@ export function ClockPage() {
         <Times />
         <Advance />
       </div>
+      {lastEffects.value && <LossesBehind effects={lastEffects.value} />}
       <ErrorNotice error={error} />
       {data && (
         <List
@@ -76,7 +77,7 @@ export function ClockPage() {
           name="due"
           sort="Due in"
           aside={data.items.length === CONSOLE_LIMITS.console_due_max && 'Only the earliest:'}
-          columns={COLUMNS}
+          columns={listColumns(data.nowMs)}
           rows={data.items}
           rowKey={({ kind, resource }) => kind + resource}
           searchText={({ atMs, resource }) => `${formatDateTime(atMs)} ${resource}`}
@@ -94,20 +95,16 @@ export function ClockPage() {
 function Times() {
   const { atMs = 0, offsetMs = 0 } = frame.value ?? {};
   const offset = Math.round(offsetMs / 1_000) * 1_000;
-  const reset = (
+  const button = (
     <ActionButton
-      action={defineAction('keyspan clock reset --force', 'ClockReset', { force: true })}
+      {...reset(offsetMs)}
       blocked={offset === 0 && "The clock already has the machine's time."}
-      confirm={[
-        "Reset the clock to the machine's time?",
-        offset < 0 ? LOSSES : 'Keys that were rotated or destroyed in the meantime stay so.',
-      ]}
     >
       Reset
     </ActionButton>
   );
   return (
-    <Panel title="Simulated time" aside={reset}>
+    <Panel title="Simulated time" aside={button}>
       <p class="time">
         {formatDateTime(atMs + offsetMs)} <small>UTC</small>
       </p>
@@ -131,43 +128,50 @@ function Times() {
   );
 }
 
+function checkAmount(text: string, unit: Unit): string | false {
+  if (text === '') return false;
+  if (!/^[1-9]\d*$/.test(text)) return 'The amount is a whole number, from 1 up.';
+  const aheadMs = Math.max(0, frame.peek()?.offsetMs ?? 0);
+  const max = Math.floor((KMS_LIMITS.simulated_offset_max_ms - aheadMs) / UNIT_MS[unit]);
+  return (
+    Number(text) > max &&
+    `The clock can be 50 years ahead, so enter at most ${formatCount(max)} ${UNIT_NAMES[unit]}.`
+  );
+}
+
 function Advance() {
-  const [count, unit] = [useField('30'), useField('d')];
-  const isValid = /^[1-9]\d*$/.test(count.value);
+  const [amount, unitField] = [useField('30'), useField('d')];
+  const unit = unitField.value as Unit;
+  const problem = checkAmount(amount.value.trim(), unit);
+  const count = problem ? 0 : Number(amount.value);
   return (
     <Panel title="Move it forward" aside="What becomes due happens at once">
-      <p class="muted">{LOSSES}</p>
+      <p class="muted">
+        Keys, imported material and backups whose time runs out are destroyed. If there are any, you
+        see them first, and can cancel.
+      </p>
       <ActionForm
         submit="Advance the clock"
-        action={advance(isValid ? Number(count.value) : 0, unit.value as Unit)}
-        blocked={!isValid && 'Enter a whole number.'}
+        {...advance(count, unit, `Advance the clock by ${formatDuration(count * UNIT_MS[unit])}?`)}
+        blocked={count === 0 && !problem && 'Enter an amount.'}
       >
         <div class="fields">
-          <TextField label="Amount" {...count} />
-          <Choice
-            label="Unit"
-            choices={[
-              ['d', 'days'],
-              ['h', 'hours'],
-              ['m', 'minutes'],
-            ]}
-            {...unit}
-          />
+          <TextField label="Amount" problem={problem} {...amount} />
+          <Choice label="Unit" choices={Object.entries(UNIT_NAMES)} {...unitField} />
         </div>
       </ActionForm>
     </Panel>
   );
 }
 
-function AdvanceTo({ item: { atMs, kind, name, resource } }: { item: DueItem }) {
-  const minutes = Math.max(1, Math.ceil((atMs - simulatedMs()) / UNIT_MS.m));
-  const consequence = `Everything that is due until then happens at once. ${LOSSES}`;
+function AdvanceTo({ item, nowMs }: { item: DueItem; nowMs: number }) {
+  const { atMs, kind, name, resource } = item;
+  const minutes = Math.max(1, Math.ceil((atMs - nowMs) / UNIT_MS.m));
   return (
     <ActionButton
       class="quiet"
       label={`Advance to this: ${KINDS[kind]}, ${name ?? resource}`}
-      action={advance(minutes, 'm')}
-      confirm={[`Advance the clock to ${formatDateTime(atMs)} UTC?`, consequence]}
+      {...advance(minutes, 'm', `Advance the clock to ${formatDateTime(atMs)} UTC?`)}
     >
       Advance to this
     </ActionButton>
