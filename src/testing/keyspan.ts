@@ -2,6 +2,8 @@ import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { APPLICATION } from '../core/faults/application-faults.js';
+import { isUsedUp } from '../core/faults/fault-rules.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
@@ -246,11 +248,12 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Lists the faults, and counts in `fired` how often each has fired. A fault stays in the list
-   * when it is used up, unless its HSM's process exits.
+   * Lists the faults, and counts in `fired` how often each has fired. Only a fault for a `call` or
+   * an `action` stays in the list when it is used up.
    */
   async faults(): Promise<OperatorResults['FaultList']['faults']> {
-    return (await callOperator(this.#home, 'FaultList')).faults;
+    const { faults } = await callOperator(this.#home, 'FaultList');
+    return faults.filter((fault) => fault.hsm === APPLICATION || !isUsedUp(fault));
   }
 
   /** Removes all faults. */

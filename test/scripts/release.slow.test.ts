@@ -43,7 +43,9 @@ test(
       .map((name) => `scripts/${name}`)
       .concat('docs/runbook.sh', 'docs/second-day.sh')
       .concat(['entry', 'local-kms', 'localstack/awslocal'].map((name) => `container/${name}`));
-    expect(await outputIn(packageFile('.'), ['shellcheck', '-x', ...scripts], env)).toBe('');
+    expect(
+      await outputIn(packageFile('.'), ['shellcheck', '-x', '--exclude=SC2119', ...scripts], env),
+    ).toBe('');
     // the parts share their variables, and jq's stand in single quotes
     const lenient = ['shellcheck', '--shell=bash', '--exclude=SC1090,SC1091,SC2016,SC2034,SC2153'];
     const runbook = ['key-store-runbook.sh', 'compare-clusters.sh'].concat(

@@ -56,8 +56,9 @@ test('no button of any page acts twice', MANY_STEPS, async () => {
       await clickTwice(button, pressed % 2 === 0);
       await sleep(150);
       const dialog = page.locator('dialog');
-      if (await dialog.isVisible()) {
-        expect(sent, `${name} on ${view}, before the answer`).toEqual([]);
+      const isAsking = await dialog.isVisible();
+      expect(isAsking ? sent : [], `${name} on ${view}, before the answer`).toEqual([]);
+      if (isAsking) {
         await dialog.locator('.danger').dblclick({ delay: 50 });
         await sleep(150);
       }

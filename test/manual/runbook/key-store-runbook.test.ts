@@ -1,4 +1,5 @@
-// What the runbook refuses before it sends a request about a resource. Its tools are stand-ins that note a call.
+// What the runbook refuses before it sends a request about a resource. Its tools are stand-ins
+// that note a call.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -30,10 +30,15 @@ test('an admin brings the public half of a key, and other files stay', MANY_STEP
     openssl pkey -in elsewhere/dave.key -pubout -out dave.pub`);
 
   const terminal = startAtTerminal(rehearsal, 'admins');
-  await expect.poll(() => terminal.screen, { timeout: 120_000 }).toContain('Paste the line');
-  const [command] = /echo NAME .*\n.*/.exec(terminal.screen)!;
-  const line = await rehearsal.shell(`cd elsewhere; ${command.replaceAll('NAME', 'dave')}`);
-  terminal.script.stdin.write(`${line}\n`);
+  // each HSM has a token of its own
+  for (let answered = 0; ; answered += 1) {
+    const count = () => terminal.screen.match(/Paste the line|must write/g)?.length;
+    await expect.poll(count, { timeout: 120_000 }).toBe(answered + 1);
+    if (terminal.screen.includes('must write')) break;
+    const command = terminal.screen.match(/echo NAME .*\n.*/g)!.at(-1)!;
+    const line = await rehearsal.shell(`cd elsewhere; ${command.replaceAll('NAME', 'dave')}`);
+    terminal.script.stdin.write(`${line}\n`);
+  }
   await terminal.ended;
   expect(terminal.screen).toContain('must write approval.json');
   expect(others.map((name) => rehearsal.read(name))).toEqual(['mine', 'mine', 'mine']);

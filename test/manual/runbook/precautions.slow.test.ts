@@ -43,7 +43,7 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
   );
   await step('a certificate must last for 90 days', async () => {
     const error = 'CloudHsmInvalidRequestException';
-    await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 3 });
+    await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 2 });
     for (const [days, ALLOW_SHORT_CERTIFICATE, text] of [
       ['89', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
       ['89', '', 'set ALLOW_SHORT_CERTIFICATE=yes'],

@@ -89,7 +89,7 @@ describe.each([
       );
       const files = readFiles(directory);
       expect(Object.keys(files).sort()).toEqual([DATABASE_FILE, log]);
-      for (const name in files) expect(files[name]!.equals(found[name]!), name).toBe(true);
+      for (const name in files) expect(files[name]!.equals(found[name]), name).toBe(true);
     }
   });
 

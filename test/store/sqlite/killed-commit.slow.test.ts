@@ -58,8 +58,8 @@ test.each(['pwrite64', 'fsync,fdatasync', 'ftruncate'])(
       expect(isAcknowledged ? ['ab'] : ['', 'ab']).toContain(keys);
       expect(notice !== undefined).toBe(hasJournal);
       expect(read(directory)).toEqual({ keys, notice: undefined });
+      expect(hasJournal || read(alone).keys === keys, 'whole without a journal').toBe(true);
       if (hasJournal) recoveries += 1;
-      else expect(read(alone).keys).toBe(keys);
       if (isAcknowledged) break;
     }
     expect(recoveries).toBeGreaterThan(1);

@@ -51,12 +51,10 @@ function useAction<T>(props: ActionProps<T>, verb: Children) {
     const ask = (question: Question | undefined): void =>
       question ? setAsked({ question, action, start }) : start();
     if (typeof confirm !== 'function') return ask(confirm);
-    const fail = (error: unknown) =>
-      perform({ command: action.command, run: () => Promise.reject(error) }, undefined, form);
     setRunning(true);
-    void confirm()
-      .finally(() => setRunning(false))
-      .then(ask, fail);
+    const prepared = confirm().finally(() => setRunning(false));
+    const report = () => perform({ command: action.command, run: () => prepared }, undefined, form);
+    void prepared.then(ask, report);
   };
   const isUnusable = isRunning || Boolean(blocked);
   const button = {

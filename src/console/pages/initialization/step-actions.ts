@@ -98,8 +98,8 @@ export function fetchCsr(cluster: Target): Action<string> {
 
 export function initializeCluster(cluster: Target, { signedCert, trustAnchor }: SignedCsr): Action {
   const { id } = cluster;
-  const files =
-    `--signed-cert file://${id}_CustomerHsmCertificate.crt ` + `--trust-anchor file://${id}-ca.crt`;
+  const signed = `--signed-cert file://${id}_CustomerHsmCertificate.crt`;
+  const files = `${signed} --trust-anchor file://${id}-ca.crt`;
   const params = { ClusterId: id, SignedCert: signedCert, TrustAnchor: trustAnchor };
   return callAws(
     cluster,
