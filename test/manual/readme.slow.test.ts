@@ -31,6 +31,15 @@ afterAll(() => installation[Symbol.asyncDispose]());
 const hsms = async (): Promise<readonly HsmStatus[]> =>
   (await callOperator(findHome(installation.home), 'Status')).cluster?.hsms ?? [];
 
+/** Returns a folder in which a program imports 'keyspan' through the package's own exports. */
+function imitateClone(): string {
+  const folder = temporaryDirectory();
+  for (const name of ['bin', 'dist', 'node_modules', 'package.json']) {
+    symlinkSync(packageFile(name), join(folder, name));
+  }
+  return folder;
+}
+
 describe('example programs', () => {
   test.each([
     ['docs/guides/aws-endpoint.md', /^cluster-\w+ is ACTIVE\n$/],
@@ -45,10 +54,11 @@ describe('example programs', () => {
       ...process.env,
       ...(JSON.parse(variables.toString()) as object),
     };
+    const cwd = imitateClone();
     let said = '';
     for (const program of blocks(page, 'js')) {
       const args = ['--input-type=module', '--eval', program];
-      said += (await run(process.execPath, args, { env, cwd: packageFile('.') })).stdout;
+      said += (await run(process.execPath, args, { env, cwd })).stdout;
     }
     expect(said).toMatch(expected);
   });
@@ -68,11 +78,7 @@ test('the examples of cloudhsm-cli', async () => {
 
 test("the README's commands print what it shows", MANY_STEPS, async () => {
   await using own = await Installation.up();
-  const folder = temporaryDirectory();
-  // as in a clone, where a program imports 'keyspan' through the package's own exports
-  for (const name of ['bin', 'dist', 'package.json']) {
-    symlinkSync(packageFile(name), join(folder, name));
-  }
+  const folder = imitateClone();
   const runInClone = async (script: string): Promise<string> =>
     (await own.shell(`cd '${folder}'\n${script}`, withoutNpm())).stdout;
   await expectWalkthrough(['README.md'], runInClone);
