@@ -8,7 +8,6 @@ import {
   formatEnd,
   formatResult,
   formatSummary,
-  listFailures,
   listFindings,
 } from '../../verdicts/xks-check/report-text.js';
 
@@ -48,8 +47,8 @@ export class CheckOutput {
       return print([...rest.map(formatResult), '', formatEnd(report)].join('\n'));
     }
     printJson(report);
-    const failures = listFailures(report);
-    if (failures.length > 0) note(explainFailure(failures));
+    const explanation = explainFailure(report);
+    if (explanation !== undefined) note(explanation);
   }
 
   #replaceLine(text: string): void {

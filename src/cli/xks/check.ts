@@ -18,7 +18,11 @@ import {
 } from '../../verdicts/runner/report-file.js';
 import { examine } from '../../verdicts/xks-check/examination.js';
 import type { ProxyPlan } from '../../verdicts/xks-check/plan.js';
-import { formatJunit, formatSummary, listFailures } from '../../verdicts/xks-check/report-text.js';
+import {
+  explainFailure,
+  formatJunit,
+  formatSummary,
+} from '../../verdicts/xks-check/report-text.js';
 import { describeRun, readSavedRun } from '../../verdicts/xks-check/saved-run.js';
 import { AllowedAddresses } from '../../protocol/xks/allowed-addresses.js';
 import type { ConnectionSettings } from '../../protocol/xks/https-connection.js';
@@ -47,6 +51,7 @@ export interface XksCheckOptions
   extends SharedOptions, ProxyOptions, Pick<ProxyPlan, Names>, Partial<Record<Files, string>> {
   readonly key: string;
   readonly all?: boolean;
+  readonly strict?: boolean;
   readonly rate?: number;
   readonly seconds?: number;
 }
@@ -74,7 +79,7 @@ export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   if (save !== undefined && samples.length > 0)
     writeReport(save, describeRun(plan.keyId, samples, plan.earlier));
   else if (save !== undefined) note('Nothing was saved, because Decrypt has not succeeded.');
-  return listFailures(report).length === 0 ? EXIT.ok : EXIT.failed;
+  return explainFailure(report) === undefined ? EXIT.ok : EXIT.failed;
 }
 
 function protectFiles(options: XksCheckOptions): void {
@@ -115,13 +120,21 @@ function readPlan(options: XksCheckOptions): ProxyPlan {
         refuse('--other-certificate must contain its own private key.'));
   // allow any address, because the user chose the proxy explicitly
   const settings = {
-    addresses: new AllowedAddresses(['0.0.0.0/0', '::/0']),
+    addresses: new AllowedAddresses(['0.0.0.0/0', '::/0'], { prefersIpv4: true }),
     ca: readCa(options.ca),
     identity,
   };
   const earlier = verify === undefined ? undefined : readSavedRun(verify, keyId);
   const names = { keyId, principal, kmsKey, deniedPrincipal, otherKey, disabledKey, unusableKey };
-  return { ...names, access, otherAccess, settings, otherIdentity, earlier };
+  return {
+    ...names,
+    access,
+    otherAccess,
+    settings,
+    otherIdentity,
+    earlier,
+    strict: options.strict,
+  };
 }
 
 function refuse(message: string): never {

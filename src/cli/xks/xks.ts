@@ -110,6 +110,7 @@ function addCheck(xks: Command): void {
       '--all',
       'list every clause of the specification that was checked (the default if output is piped)',
     )
+    .option('--strict', 'also fail if a clause that applies to the proxy was skipped')
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
     .option(

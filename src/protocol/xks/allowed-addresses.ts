@@ -6,9 +6,14 @@ import { XksFailure } from './failure.js';
 /** The addresses at which KMS may connect to proxies. Only loopback is allowed by default. */
 export class AllowedAddresses {
   readonly #list = new BlockList();
+  readonly #prefersIpv4: boolean;
 
-  /** @param ranges addresses and CIDR blocks, as `isAddressRange` accepts them */
-  constructor(ranges: readonly string[] = LOOPBACK) {
+  /**
+   * @param ranges addresses and CIDR blocks, as `isAddressRange` accepts them
+   * @param options whether a name that has an IPv4 address is reached only over IPv4, as by AWS
+   */
+  constructor(ranges: readonly string[] = LOOPBACK, { prefersIpv4 = false } = {}) {
+    this.#prefersIpv4 = prefersIpv4;
     for (const range of ranges) {
       const [address = '', prefix = getFamily(address) === 'ipv6' ? 128 : 32] = range.split('/');
       this.#list.addSubnet(address, Number(prefix), getFamily(address));
@@ -34,7 +39,9 @@ export class AllowedAddresses {
   readonly lookup: LookupFunction = (host, options, callback) => {
     resolveName(host, { ...options, all: true }, (error, found) => {
       if (error) return callback(error, []);
-      const allowed = found.filter(({ address }) => this.has(address));
+      const ipv4 = found.filter(({ family }) => family === 4);
+      const usable = this.#prefersIpv4 && ipv4.length > 0 ? ipv4 : found;
+      const allowed = usable.filter(({ address }) => this.has(address));
       const [first] = allowed;
       if (!first) return callback(refused(host, found.map(getAddress)), []);
       if (options.all) return callback(null, allowed);

@@ -11,6 +11,7 @@ export interface Deviation {
   readonly fields?: object;
   /** used instead of the operation's path */
   readonly target?: string;
+  /** the request then names that external key's KMS key too */
   readonly keyId?: string;
   readonly method?: string;
   readonly body?: string;
@@ -29,6 +30,8 @@ export interface Deviation {
   readonly connection?: HttpsConnection;
   /** opens a connection for this request alone */
   readonly isConnectionNew?: boolean;
+  /** keeps the answer from the clauses that judge the format of all answers */
+  readonly allowsAnyError?: boolean;
 }
 
 function formatValue(value: unknown): string {

@@ -27,7 +27,7 @@ function explainInvalid(
 ): Advice {
   const { status, errorName, wanted } = observed;
   const { subject, why, fix } = findAdvice(INVALID_REQUESTS, id);
-  if (status === 200 && !errorName) return { title: `The proxy accepts ${subject}`, why, fix };
+  if (status < 300 && !errorName) return { title: `The proxy accepts ${subject}`, why, fix };
   if (!errorName) return CAUSES.namelessError;
   if (errorName === 'InvalidCiphertextException' && KEY_CLAUSES.has(id)) {
     const title = `Decrypt blames the ciphertext instead of refusing ${subject}`;

@@ -1,26 +1,28 @@
 // `keyspan xks check`: judges a proxy from outside, clause by clause.
-import { AUTHORIZATION } from './access-clauses.js';
-import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
-import { BASIC_CLAUSES } from './basic-clauses.js';
-import { CIPHER_CLAUSES } from './cipher-clauses.js';
-import { INTEGRITY_CLAUSES } from './integrity-clauses.js';
+import { AUTHORIZATION } from './clauses/access-clauses.js';
+import { AUTHENTICATION_CLAUSES } from './clauses/authentication-clauses.js';
+import { BASIC_CLAUSES } from './clauses/basic-clauses.js';
+import { CIPHER_CLAUSES } from './clauses/cipher-clauses.js';
+import { INTEGRITY_CLAUSES } from './clauses/integrity-clauses.js';
 import type { Clause } from './clause.js';
-import { ERROR_CLAUSES, FORMAT_CLAUSES } from './error-clauses.js';
+import { ERROR_CLAUSES, FORMAT_CLAUSES } from './clauses/error-clauses.js';
 import { Judge, type Finding, type UntestedClause } from './judge.js';
 import { decrypt } from './kms-calls.js';
 import { reportLatency, type LatencyReport } from './latency.js';
 import { applyLoad, type Load } from './load.js';
+import { MALFORMED_CLAUSES } from './clauses/malformed-clauses.js';
 import { listNotes } from './notes.js';
 import { checkEach, requireGiven, requireThat } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
 import { Probe, type Sample } from './probe.js';
-import { REQUEST_CLAUSES } from './request-clauses.js';
+import { REQUEST_CLAUSES } from './clauses/request-clauses.js';
 import { fingerprint } from './saved-run.js';
 import { UNTRIED } from './variations.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 export interface ProxyReport {
   readonly version: 1;
+  readonly strict: boolean;
   readonly clauses: readonly Finding[];
   readonly latency: LatencyReport;
   readonly untested: readonly UntestedClause[];
@@ -74,6 +76,7 @@ export const CLAUSES: readonly Clause[] = [
   ...AUTHENTICATION_CLAUSES,
   AUTHORIZATION,
   ...ERROR_CLAUSES,
+  ...MALFORMED_CLAUSES,
   ...FORMAT_CLAUSES,
 ];
 
@@ -118,6 +121,15 @@ export async function examine(
     untested.push({ ...LATENCY, reason });
   }
   const notes = listNotes(probe).map((note) => hideSecrets(note, plan));
-  const report = { version: 1, clauses, latency, untested, untried: UNTRIED, notes } as const;
+  const { strict = false } = plan;
+  const report: ProxyReport = {
+    version: 1,
+    strict,
+    clauses,
+    latency,
+    untested,
+    untried: UNTRIED,
+    notes,
+  };
   return { report, samples: probe.passed.has('decrypt') ? samples : [] };
 }

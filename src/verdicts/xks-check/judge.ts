@@ -6,7 +6,7 @@ import type { Clause } from './clause.js';
 import { diagnose } from './diagnosis.js';
 import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
 import { decrypt, findSample } from './kms-calls.js';
-import { Untested, Violation, type Advice } from './outcomes.js';
+import { NotApplicable, Untested, Violation, type Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
 
@@ -33,6 +33,8 @@ export type Finding = Pass | Failure;
 
 export interface UntestedClause extends Pick<Clause, 'id' | 'rule'> {
   readonly reason: string;
+  /** no option would let the check test it, so `--strict` does not ask for it */
+  readonly notApplicable?: true;
 }
 
 /** The advice of these clauses is about state already, and their failures need not repeat. */
@@ -78,6 +80,8 @@ export class Judge {
     try {
       await check(probe);
     } catch (error) {
+      if (error instanceof NotApplicable)
+        return { id, rule, reason: error.message, notApplicable: true };
       if (error instanceof Untested) return { id, rule, reason: error.message };
       const violation = await this.#noticeOutage(this.#toViolation(error));
       return this.fail(clause, await this.#confirmSubject(clause, violation));

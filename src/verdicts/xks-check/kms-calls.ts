@@ -18,6 +18,7 @@ import type { XksRequests } from '../../protocol/xks/requests.js';
 import type { XksResponses } from '../../protocol/xks/responses.js';
 import { CAUSES } from './advice/causes.js';
 import type { Deviation } from './deviation.js';
+import { findKmsKey } from './kms-keys.js';
 import { checkEach, requireAsKms, requireThat, Untested } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
 import type { Probe, Sample } from './probe.js';
@@ -50,15 +51,14 @@ export function createData({ data = USUAL_LENGTHS.data, aad }: Partial<Lengths> 
 }
 
 export function describeCaller(
-  { access: { region }, principal, kmsKey }: ProxyPlan,
+  plan: ProxyPlan,
   kmsOperation: string,
   caller: Caller = {},
 ): RequestMetadata {
-  const start = `arn:${findAwsPartition(region)}`;
+  const start = `arn:${findAwsPartition(plan.access.region)}`;
   return {
-    awsPrincipalArn: principal ?? `${start}:iam::123456789012:user/Alice`,
-    kmsKeyArn:
-      kmsKey ?? `${start}:kms:${region}:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab`,
+    awsPrincipalArn: plan.principal ?? `${start}:iam::123456789012:user/Alice`,
+    kmsKeyArn: findKmsKey(plan),
     kmsOperation,
     kmsRequestId: randomUUID(),
     ...caller,

@@ -160,7 +160,7 @@ export async function applyLoad(probe: Probe, load: Load): Promise<LoadResult> {
   // these are not timed
   await decryptRest(answers, load.rate, decrypt);
   const unchecked = answers.describeUnchecked();
-  if (unchecked) probe.notes.add(unchecked);
+  if (unchecked) probe.cryptographyNotes.add(unchecked);
   await collectIvs(answers, encrypt);
   return { tally, violations: answers.listViolations() };
 }

@@ -66,10 +66,13 @@ export class Violation extends Error {
   }
 }
 
-/** The clause does not apply to this proxy, or the check cannot tell. */
+/** The check cannot tell whether the proxy keeps the clause. */
 export class Untested extends Error {
   override readonly name = 'Untested';
 }
+
+/** The clause is about something that a proxy need not have, and that this one lacks. */
+export class NotApplicable extends Untested {}
 
 export function requireThat(holds: boolean, otherwise: string, evidence?: Evidence): asserts holds {
   if (!holds) throw new Violation(otherwise, evidence);

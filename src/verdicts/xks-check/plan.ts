@@ -20,4 +20,6 @@ export interface ProxyPlan {
   /** a client certificate that the proxy must refuse */
   readonly otherIdentity?: ConnectionSettings['identity'];
   readonly earlier?: SavedRun | undefined;
+  /** whether a clause that applies, but was not tested in full, fails the check */
+  readonly strict?: boolean | undefined;
 }

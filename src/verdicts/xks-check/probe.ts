@@ -25,6 +25,7 @@ import { signedRequest } from '../../protocol/xks/signed-request.js';
 import { CAUSES } from './advice/causes.js';
 import { listChanges, type Deviation } from './deviation.js';
 import { summarizeRequest, type Exchange } from './exchange.js';
+import { findKmsKey, replaceKmsKey } from './kms-keys.js';
 import { Untested, Violation, type Problem } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
 import { StallWatch } from './timing/stalls.js';
@@ -38,6 +39,8 @@ export interface Answer extends HttpResponse {
   readonly exchange: Exchange;
   /** as the proxy has spelled it */
   readonly errorName: string | undefined;
+  /** whether the request was for another key than `--key` */
+  readonly isForOtherKey: boolean;
 }
 
 /** A request that has succeeded, but not in the time that KMS allows. */
@@ -80,7 +83,9 @@ export class Probe implements Disposable {
   readonly samples: Sample[] = [];
   /** the ids of the clauses that have passed */
   readonly passed: Set<string>;
-  /** what is only mentioned */
+  /** what is only mentioned, but may mean that data is not protected */
+  readonly cryptographyNotes: Set<string>;
+  /** what else is only mentioned */
   readonly notes: Set<string>;
   last: Exchange | undefined;
   /** whether the proxy has stopped answering */
@@ -102,13 +107,14 @@ export class Probe implements Disposable {
     this.lateRequests = main?.lateRequests ?? [];
     this.exchanges = main?.exchanges ?? new WeakMap();
     this.passed = main?.passed ?? new Set();
+    this.cryptographyNotes = main?.cryptographyNotes ?? new Set();
     this.notes = main?.notes ?? new Set();
     this.#working = main ? main.#working : new Map();
   }
 
   /** A probe that shares all but its samples with this one, and so needs no disposal. */
   withKey(keyId: string): Probe {
-    return new Probe({ ...this.plan, keyId }, this);
+    return new Probe({ ...this.plan, keyId, kmsKey: findKmsKey(this.plan, keyId) }, this);
   }
 
   /** Whether the operation has ever succeeded. Until then, a refusal of it shows nothing. */
@@ -188,8 +194,15 @@ export class Probe implements Disposable {
     if (names.some((name) => name === errorName)) return;
     const [expected] = names;
     if (errorName === 'ThrottlingException') throw new Untested('the proxy throttles it');
+    const isDenied = errorName === 'AccessDeniedException';
+    if (isDenied && answer.isForOtherKey && expected !== 'AuthenticationFailedException') {
+      throw new Untested(
+        `the proxy's authorization denies this ${operation} first. To test it, allow any ` +
+          'kmsKeyArn for the keys other than --key',
+      );
+    }
     const mayBeDenied = expected === 'KeyNotFoundException' || expected === 'ValidationException';
-    if (errorName === 'AccessDeniedException' && mayBeDenied) {
+    if (isDenied && mayBeDenied) {
       throw new Untested(`the proxy's authorization denies this ${operation} first`);
     }
     const wanted = `${XKS_ERRORS[expected]} ${expected}`;
@@ -233,8 +246,13 @@ export class Probe implements Disposable {
     using own = deviation.isConnectionNew ? new HttpsConnection(access.endpoint, settings) : null;
     const connection = own ?? deviation.connection ?? this.connection;
     const isUsual = connection === this.connection;
-    const request = this.#build(operation, content, deviation);
+    const paired =
+      deviation.keyId === undefined
+        ? undefined
+        : replaceKmsKey(content, findKmsKey(this.#main.plan, deviation.keyId));
+    const request = this.#build(operation, paired ?? content, deviation);
     const changes = listChanges(deviation, content, keyId);
+    if (paired) changes.push('kmsKeyArn, because each external key has its own KMS key');
     const exchange: Exchange = { operation, request, changes };
     this.#main.last = exchange;
     if (isUsual) this.#main.isGone = true;
@@ -264,9 +282,10 @@ export class Probe implements Disposable {
       isDisturbed: stalls.disturbs({ beganMs, ms }),
       exchange,
       errorName: typeof name === 'string' ? name : undefined,
+      isForOtherKey: (deviation.keyId ?? keyId) !== this.#main.plan.keyId,
     };
     // a proxy may refuse another client in any way
-    if (isUsual) this.answers.push(answer);
+    if (isUsual && !deviation.allowsAnyError) this.answers.push(answer);
     return answer;
   }
 

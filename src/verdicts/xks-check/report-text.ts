@@ -59,8 +59,20 @@ export function formatResult(result: Finding | UntestedClause): string {
   return result.passed ? line`passed  ${rule}` : line`FAILED  ${rule} [${id}]: ${result.reason}`;
 }
 
-export const explainFailure = (failures: readonly Failure[]): string =>
-  explainExitCode(EXIT.failed, [`the proxy failed ${count(failures.length, 'clause')}`]);
+/** The skipped clauses that fail the check. */
+const listRequired = ({ strict, untested }: ProxyReport): UntestedClause[] =>
+  strict ? untested.filter(({ notApplicable }) => !notApplicable) : [];
+
+/** @returns undefined if the check has passed */
+export function explainFailure(report: ProxyReport): string | undefined {
+  const failed = listFailures(report).length;
+  const skipped = listRequired(report).length;
+  const reasons: string[] = [];
+  if (failed > 0) reasons.push(`the proxy failed ${count(failed, 'clause')}`);
+  if (skipped > 0)
+    reasons.push(`--strict requires ${count(skipped, 'skipped clause')} to be tested`);
+  return reasons.length > 0 ? explainExitCode(EXIT.failed, reasons) : undefined;
+}
 
 /** Has one line for each reason. */
 function formatUntested({ untested }: ProxyReport): string[] {
@@ -97,10 +109,11 @@ function formatCounts(report: ProxyReport): string {
 /** What follows the clauses. Scripts find the notes and the summary with `tail`. */
 export function formatEnd(report: ProxyReport): string {
   const failures = listFailures(report);
+  const explanation = explainFailure(report);
   return [
     ...formatFailures(failures),
     ...formatLatency(report),
-    ...(failures.length > 0 ? [explainFailure(failures), ''] : []),
+    ...(explanation === undefined ? [] : [explanation, '']),
     ...report.notes.map((note) => line`Note: ${note}`),
     ...(failures.length === 0 ? [`${UNSEEN} ${formatUntried(report)}`] : []),
     formatCounts(report),
@@ -128,11 +141,12 @@ function toTestCase(finding: Finding): TestCase {
 
 export function formatJunit(report: ProxyReport): string {
   const tested = listFindings(report).map(toTestCase);
-  const skipped = report.untested.map(({ id, rule, reason }) => ({
-    name: id,
-    skipped: reason,
-    output: rule,
-  }));
+  const required = listRequired(report);
+  const skipped = report.untested.map((clause): TestCase => {
+    const { id: name, rule, reason } = clause;
+    if (!required.includes(clause)) return { name, skipped: reason, output: rule };
+    return { name, failure: { message: reason, text: formatResult(clause) } };
+  });
   const notes =
     report.notes.length > 0 ? [toSkippedCase({ title: 'Notes', lines: report.notes })] : [];
   return formatJunitSuite('xks check', [...tested, ...skipped, ...notes]);

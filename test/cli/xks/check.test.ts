@@ -75,6 +75,14 @@ test('--all gives a terminal a line for each clause and for the latency', async 
   expect(list.split('\n')).toHaveLength(CLAUSES.length + 1);
 });
 
+test('--strict fails for each skipped clause that applies to the proxy', async () => {
+  const junit = file('junit', '');
+  const { code, stdout } = await checkKey('--strict', '--junit', junit);
+  expect(code).toBe(1);
+  expect(stdout.toString()).toContain('--strict requires 7 skipped clauses to be tested');
+  expect(readFileSync(junit, 'utf8').match(/<failure /g)).toHaveLength(7);
+});
+
 test('a pipe gets a line for each clause, and then the details of the failures', async () => {
   for (const name of [
     'limits data to 4,096 bytes',

@@ -16,7 +16,7 @@ import { encodePem } from '../../../src/core/cryptography/der.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { createAuthority, issueCredentials } from '../../../src/machines/peers/certificates.js';
 import { decodeAttestation } from '../../../src/protocol/aws/attestation-document.js';
-import { imitate } from '../../../src/verdicts/xks-check/authentication-clauses.js';
+import { imitate } from '../../../src/verdicts/xks-check/clauses/authentication-clauses.js';
 import { rsaPair } from '../../support/cryptography/rsa-pair.js';
 import { pythonWith } from '../../support/programs/current-python.js';
 import { OpenSsl } from '../../support/programs/openssl.js';

@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http';
 import { toBytes, type Members } from './proxy-cipher.js';
 import { DENIED_PRINCIPAL } from './proxy-guards.js';
-import { sendJson, type XksProxy } from './xks-proxy.js';
+import { parseBody, sendJson, type XksProxy } from './xks-proxy.js';
 
 /** A request, with the answer of a correct proxy. */
 export interface Call {
@@ -131,7 +131,7 @@ export function intercept(
   proxy.fault = (response, { status, body }, content) => {
     const { url = '', socket } = response.req;
     const [, keyId = '', route = 'health'] = /keys\/([^/]+)\/(\w+)$/.exec(url) ?? [];
-    const request = JSON.parse(content || '{}') as Members;
+    const request = parseBody(content) ?? {};
     const aad = toBytes(request['additionalAuthenticatedData']);
     const sent = { keyId, aad, ciphertext: request['ciphertext'] ?? body['ciphertext'] };
     if ('authenticationTag' in body) encryptions.set(body['authenticationTag'], sent);

@@ -20,9 +20,14 @@ const KMS_FIELDS = /^(?:aws(?:PrincipalArn|SourceVpce?)|kms(?:KeyArn|Operation|R
 export async function isSigned(is: Is, request: IncomingMessage, body: string): Promise<boolean> {
   const { 'x-amz-date': date, authorization } = request.headers;
   if (authorization === undefined) return is('accepts a request without a signature');
-  const [, accessKeyId = '', region, claimed, names = ''] = SIGNATURE.exec(authorization) ?? [];
+  if (!authorization.startsWith('AWS4-HMAC-SHA256 ')) return is('verifies only its own scheme');
+  if (date === undefined) return is('verifies only a request with a date');
+  const [isParsed, accessKeyId = '', region, claimed, names = ''] =
+    SIGNATURE.exec(authorization) ?? [];
+  if (!isParsed) return is('verifies only a header that it can parse');
   const signedAt = new Date(String(date).replace(/^(.{4})(..)(..T..)(..)(..Z)$/, '$1-$2-$3:$4:$5'));
   const ageMs = Date.now() - signedAt.getTime();
+  if (Number.isNaN(ageMs)) return false;
   const limitMs = is('allows 15 minutes of skew') ? 900_000 : 300_000;
   if (ageMs > limitMs && !is('accepts old signatures')) return false;
   if (-ageMs > limitMs && !is('accepts future signatures')) return false;

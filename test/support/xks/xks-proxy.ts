@@ -215,7 +215,7 @@ export class XksProxy implements AsyncDisposable {
     if (!(isRoute ?? isAnswered) || is(`lacks ${route}`)) throw new Refusal(NO_PATH);
     if (!isAuthentic) throw new Refusal(UNAUTHENTICATED);
     if (is('limits requests to 20 kB') && content.length > 20_000) throw new Refusal(INVALID);
-    const body = JSON.parse(content) as Members;
+    const body = parseBody(content) ?? this.#replaceMalformedBody(route);
     this.seen.push({ path: url, body });
     if (is('throttles now and then') && this.seen.length % 40 === 0)
       throw new Refusal('ThrottlingException');
@@ -228,6 +228,12 @@ export class XksProxy implements AsyncDisposable {
     if (is(`fails to ${route}`)) throw new Refusal('InternalException');
     const answer = route === 'health' ? this.#health() : await this.#useKey(id, route, body);
     return { status: 200, body: answer };
+  }
+
+  #replaceMalformedBody(route: string): Members {
+    if (route === 'metadata' && this.#is('describes a key without reading the body'))
+      return { requestMetadata: { kmsOperation: 'CreateKey' } };
+    throw new Refusal(INVALID);
   }
 
   async #useKey(id: string, route: string, body: Members): Promise<Members> {
@@ -274,6 +280,15 @@ export class XksProxy implements AsyncDisposable {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.dropConnections();
     await closed;
+  }
+}
+
+/** @returns undefined unless it is a JSON object */
+export function parseBody(content: string): Members | undefined {
+  try {
+    return (JSON.parse(content) as Members | null) ?? undefined;
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { sharesIv } from '../../../src/verdicts/xks-check/cipher-clauses.js';
+import { sharesIv } from '../../../src/verdicts/xks-check/clauses/cipher-clauses.js';
 
 const createSample = (length: number, version: string) => ({
   plaintext: Buffer.alloc(length),

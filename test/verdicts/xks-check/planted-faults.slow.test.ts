@@ -89,6 +89,12 @@ const FAULTS: Readonly<Record<string, readonly string[]>> = {
   'missing-metadata': ['does not need requestMetadata'],
   algorithm: ['ignores the algorithm in Decrypt'],
   'integrity-algorithm': ['ignores the integrity algorithm'],
+  'malformed-authentication': [
+    'verifies only its own scheme',
+    'verifies only a request with a date',
+    'verifies only a header that it can parse',
+  ],
+  'malformed-body': ['describes a key without reading the body'],
   'error-format': [
     'gives all errors the status 400',
     'has long messages',

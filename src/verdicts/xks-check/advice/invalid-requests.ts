@@ -81,6 +81,18 @@ export const INVALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
       'Require an AWS Signature Version 4 on all four paths, including this one. Refuse a ' +
       'request that has no Authorization header.',
   },
+  'malformed-authentication': {
+    subject: 'a request whose authentication is incomplete or malformed',
+    why: ANYONE,
+    fix:
+      'Serve a request only after its signature has been verified. If a header is missing, has ' +
+      'another scheme or cannot be parsed, answer 401 AuthenticationFailedException.',
+  },
+  'malformed-body': {
+    subject: 'a body that is not a JSON object',
+    why: NOT_FROM_KMS,
+    fix: 'Answer 400 ValidationException unless the body can be parsed, and is an object.',
+  },
   'wrong-secret': {
     subject: 'a signature made with the wrong secret',
     why: ANYONE,

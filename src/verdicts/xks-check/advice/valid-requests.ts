@@ -90,18 +90,23 @@ export const VALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     why:
       'When an AWS service calls KMS itself, awsPrincipalArn is not an ARN. Such services ' +
       'could not use the key.',
+    fix: 'Accept names such as ec2.amazonaws.com and "AWS Internal" in awsPrincipalArn.',
+  },
+  'other-request-metadata': {
+    subject: 'a ciphertext that it has made for another caller or kind of request',
+    why:
+      'Data is often decrypted by another caller, or through another service, than the one that ' +
+      'has encrypted it. Such data would be unreadable.',
     fix:
-      'Accept names such as ec2.amazonaws.com and "AWS Internal" in awsPrincipalArn, and do ' +
-      'not bind a ciphertext to its caller.',
+      'Encrypt and decrypt in the same way for every requestMetadata. Do not let its fields ' +
+      'choose the key, or enter the additional data.',
   },
   'optional-metadata': {
     subject: 'optional fields of requestMetadata',
     why:
       'KMS adds these fields to calls through an AWS service or a VPC endpoint, which would ' +
       'fail.',
-    fix:
-      'Accept kmsViaService, awsSourceVpc and awsSourceVpce in requestMetadata, and do not ' +
-      'bind a ciphertext to them.',
+    fix: 'Accept kmsViaService, awsSourceVpc and awsSourceVpce in requestMetadata.',
   },
   'future-fields': {
     subject: 'an unknown field in requestMetadata',

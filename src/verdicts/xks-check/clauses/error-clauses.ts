@@ -1,10 +1,10 @@
 // From the specification's sections "API operations" and "Error codes".
 import { randomBytes } from 'node:crypto';
-import { asBuffer } from '../../core/bytes.js';
-import type { XksErrorName } from '../../protocol/xks/errors.js';
-import type { XksOperation } from '../../protocol/xks/operations.js';
+import { asBuffer } from '../../../core/bytes.js';
+import type { XksErrorName } from '../../../protocol/xks/errors.js';
+import type { XksOperation } from '../../../protocol/xks/operations.js';
 import { OTHER_KEY } from './access-clauses.js';
-import type { Clause } from './clause.js';
+import type { Clause } from '../clause.js';
 import {
   ALL_ROUTES,
   buildRequest,
@@ -12,10 +12,10 @@ import {
   describeKey,
   findSample,
   KEY_ROUTES,
-} from './kms-calls.js';
-import { checkEach, requireGiven, requireThat, Untested } from './outcomes.js';
-import { requireReadable, type Answer, type Probe } from './probe.js';
-import { CRYPTOGRAPHY, refuseVariations } from './variations.js';
+} from '../kms-calls.js';
+import { checkEach, requireGiven, requireThat, Untested } from '../outcomes.js';
+import { requireReadable, type Answer, type Probe } from '../probe.js';
+import { CRYPTOGRAPHY, refuseVariations } from '../variations.js';
 
 type Names = readonly [XksErrorName, ...XksErrorName[]];
 

@@ -1,11 +1,11 @@
 // What can be seen of AES-GCM without the key: it hides the data, and never repeats an IV.
-import { asBuffer, formatBase64 } from '../../core/bytes.js';
-import type { Clause } from './clause.js';
-import { checkTogether, createData, encrypt, findSample, toEncrypt } from './kms-calls.js';
-import { requireThat, Untested } from './outcomes.js';
-import type { Probe, Sample } from './probe.js';
-import { readKeyStream } from './saved-run.js';
-import { listServed } from './variations.js';
+import { asBuffer, formatBase64 } from '../../../core/bytes.js';
+import type { Clause } from '../clause.js';
+import { checkTogether, createData, encrypt, findSample, toEncrypt } from '../kms-calls.js';
+import { requireThat, Untested } from '../outcomes.js';
+import type { Probe, Sample } from '../probe.js';
+import { readKeyStream } from '../saved-run.js';
+import { listServed } from '../variations.js';
 
 const needs = ['decrypt'];
 const FURTHER_IVS = 32;
@@ -111,7 +111,7 @@ export const CIPHER_CLAUSES: readonly Clause[] = [
       const { length = 0 } =
         first?.filter((byte, at) => others.some((iv) => iv[at] !== byte)) ?? {};
       if (length < VARYING_BYTES_MIN)
-        proxy.notes.add(
+        proxy.cryptographyNotes.add(
           `Only ${length} of the IV's bytes changed. Make sure that it never repeats.`,
         );
     },

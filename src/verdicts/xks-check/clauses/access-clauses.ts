@@ -1,11 +1,11 @@
 // Which key a request uses, and who may use it. These clauses need a second key or caller.
-import type { XksOperation } from '../../protocol/xks/operations.js';
-import { CAUSES } from './advice/causes.js';
+import type { XksOperation } from '../../../protocol/xks/operations.js';
+import { CAUSES } from '../advice/causes.js';
 import { AUTHENTICATION_CLAUSES } from './authentication-clauses.js';
 import { BASIC_CLAUSES } from './basic-clauses.js';
 import { CIPHER_CLAUSES } from './cipher-clauses.js';
 import { INTEGRITY_CLAUSES } from './integrity-clauses.js';
-import type { Clause } from './clause.js';
+import type { Clause } from '../clause.js';
 import {
   buildRequest,
   checkRoutes,
@@ -16,9 +16,9 @@ import {
   KEY_ROUTES,
   overlap,
   toDecrypt,
-} from './kms-calls.js';
-import { checkEach, inContext, requireGiven, Untested } from './outcomes.js';
-import type { Probe, Sample } from './probe.js';
+} from '../kms-calls.js';
+import { checkEach, inContext, requireGiven, Untested } from '../outcomes.js';
+import type { Probe, Sample } from '../probe.js';
 import { REQUEST_CLAUSES } from './request-clauses.js';
 import {
   buildVariation,
@@ -29,7 +29,7 @@ import {
   refuseVariations,
   viaService,
   type Variation,
-} from './variations.js';
+} from '../variations.js';
 
 const DENIED = ['AccessDeniedException'] as const;
 const WRONG_KEY = ['InvalidCiphertextException', 'KeyNotFoundException'] as const;
@@ -180,7 +180,7 @@ export const OTHER_KEY: Clause = {
       await checkBothKeys(proxy, keyId);
     } catch (error) {
       // the clause's own rule has been shown with the usual request
-      if (!(error instanceof Untested)) throw error;
+      if (!(error instanceof Untested) || proxy.plan.strict) throw error;
       proxy.notes.add(`The key of --other-key was not fully tested: ${error.message}.`);
     }
   },

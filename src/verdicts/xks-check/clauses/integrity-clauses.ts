@@ -1,7 +1,7 @@
 // What can be seen of AES-GCM without the key: it notices every change to a ciphertext.
-import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { XksErrorName } from '../../protocol/xks/errors.js';
-import type { Clause } from './clause.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
+import type { XksErrorName } from '../../../protocol/xks/errors.js';
+import type { Clause } from '../clause.js';
 import {
   checkTogether,
   createBinary,
@@ -12,10 +12,10 @@ import {
   toDecrypt,
   toEncrypt,
   USUAL_LENGTHS,
-} from './kms-calls.js';
-import { checkEach, inContext, Untested } from './outcomes.js';
-import type { Probe, Sample } from './probe.js';
-import { describeVariation, listServed, provideSample, type Variation } from './variations.js';
+} from '../kms-calls.js';
+import { checkEach, inContext, NotApplicable } from '../outcomes.js';
+import type { Probe, Sample } from '../probe.js';
+import { describeVariation, listServed, provideSample, type Variation } from '../variations.js';
 
 const needs = ['decrypt'];
 const CASED_AT = 8;
@@ -124,7 +124,8 @@ const altered = (
 });
 
 function requireMetadata({ ciphertextMetadata }: Sample): Uint8Array {
-  if (!ciphertextMetadata?.length) throw new Untested('the proxy returns no ciphertextMetadata');
+  if (!ciphertextMetadata?.length)
+    throw new NotApplicable('the proxy returns no ciphertextMetadata');
   return ciphertextMetadata;
 }
 

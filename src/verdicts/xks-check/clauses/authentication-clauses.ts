@@ -1,16 +1,26 @@
 // From the specification's sections "Authentication" and "Authorization", and its appendix A.
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { readSubject, writeCertificate } from '../../core/x509.js';
-import { XksFailure } from '../../protocol/xks/failure.js';
-import { HttpsConnection, type ConnectionSettings } from '../../protocol/xks/https-connection.js';
-import type { XksOperation } from '../../protocol/xks/operations.js';
-import type { Clause } from './clause.js';
-import type { Deviation } from './deviation.js';
-import { ALL_ROUTES, buildRequest, checkRoutes } from './kms-calls.js';
-import { checkEach, requireGiven, requireThat, Untested, Violation } from './outcomes.js';
-import type { Probe } from './probe.js';
-import { refuseVariations } from './variations.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
+import { readSubject, writeCertificate } from '../../../core/x509.js';
+import { XksFailure } from '../../../protocol/xks/failure.js';
+import {
+  HttpsConnection,
+  type ConnectionSettings,
+} from '../../../protocol/xks/https-connection.js';
+import type { XksOperation } from '../../../protocol/xks/operations.js';
+import type { Clause } from '../clause.js';
+import type { Deviation } from '../deviation.js';
+import { ALL_ROUTES, buildRequest, checkRoutes } from '../kms-calls.js';
+import {
+  checkEach,
+  NotApplicable,
+  requireGiven,
+  requireThat,
+  Untested,
+  Violation,
+} from '../outcomes.js';
+import type { Probe } from '../probe.js';
+import { refuseVariations } from '../variations.js';
 
 type Identity = ConnectionSettings['identity'];
 
@@ -24,7 +34,7 @@ const SIGNATURE_CHANGES: readonly (readonly [string, (hex: string) => string])[]
   ['the first digit of the signature is wrong', changeDigit(0)],
   ['the last digit of the signature is wrong', changeDigit(63)],
 ];
-const WRONG_SECRET: Deviation = {
+export const WRONG_SECRET: Deviation = {
   access: { secretAccessKey: Buffer.alloc(43, 'A') },
   description: "signed with a made-up secret instead of the credential's",
 };
@@ -61,7 +71,7 @@ const outdated = (id: string, when: string, sign: number): Clause => ({
       skewMs,
     });
     if (status === 200)
-      proxy.notes.add(
+      proxy.cryptographyNotes.add(
         `The proxy accepts a signature dated six minutes in the ${when}. The limit should be five.`,
       );
   },
@@ -133,7 +143,7 @@ async function checkWithoutCertificate(proxy: Probe): Promise<void> {
 function requireMutualTls({ plan, requiresCertificate }: Probe): NonNullable<Identity> {
   const { identity } = plan.settings;
   if (requiresCertificate && identity) return identity;
-  throw new Untested('it applies only to a proxy that requires a client certificate');
+  throw new NotApplicable('it applies only to a proxy that requires a client certificate');
 }
 
 async function refuseClient(proxy: Probe, who: string, identity: Identity): Promise<void> {

@@ -1,12 +1,13 @@
 // What must work before anything else can be tested: each operation, as KMS usually calls it.
 import { randomUUID } from 'node:crypto';
+import { XksFailure } from '../../../protocol/xks/failure.js';
 import {
   buildHealth,
   buildKeyMetadata,
   requireAvailable,
   requireUsable,
-} from '../../protocol/xks/kms-requests.js';
-import type { Clause } from './clause.js';
+} from '../../../protocol/xks/kms-requests.js';
+import type { Clause } from '../clause.js';
 import {
   buildRequest,
   checkIntegrity,
@@ -16,9 +17,9 @@ import {
   encrypt,
   findSample,
   toEncrypt,
-} from './kms-calls.js';
-import { noteHealth, noteHost } from './notes.js';
-import { requireAsKms, Untested } from './outcomes.js';
+} from '../kms-calls.js';
+import { noteHealth, noteHost, noteUntriedIpv6 } from '../notes.js';
+import { requireAsKms, Untested } from '../outcomes.js';
 
 const needs = ['connection'];
 /** the correct answers for a key that KMS cannot use */
@@ -32,7 +33,13 @@ export const BASIC_CLAUSES: readonly Clause[] = [
     id: 'connection',
     rule: 'the proxy answers over HTTP/1.1 and TLS 1.2 or later, with a certificate for its host',
     check: async (proxy) => {
-      await proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'));
+      try {
+        await proxy.send('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'));
+      } catch (error) {
+        if (error instanceof XksFailure && error.fault === 'Unreachable')
+          await noteUntriedIpv6(proxy);
+        throw error;
+      }
       await noteHost(proxy);
     },
   },

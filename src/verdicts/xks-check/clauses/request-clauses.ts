@@ -1,6 +1,6 @@
 // Everything else that KMS may send. Each clause departs from the usual request in one way.
-import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import type { Clause } from './clause.js';
+import { XKS_BOUNDS } from '../../../core/key-stores/xks-bounds.js';
+import type { Clause } from '../clause.js';
 import {
   ALL_ROUTES,
   checkRoutes,
@@ -15,9 +15,9 @@ import {
   toEncrypt,
   type Caller,
   type Lengths,
-} from './kms-calls.js';
-import { checkEach, inContext } from './outcomes.js';
-import type { Probe } from './probe.js';
+} from '../kms-calls.js';
+import { checkEach, inContext } from '../outcomes.js';
+import type { Probe, Sample } from '../probe.js';
 import {
   AAD_LENGTHS,
   DATA_LENGTHS,
@@ -25,7 +25,7 @@ import {
   SERVICE_CALLERS,
   VIA_VPC,
   viaService,
-} from './variations.js';
+} from '../variations.js';
 
 const needs = ['later-decrypt'];
 /** Many clauses need small-data, so a proxy with a low limit on sizes should fail another. */
@@ -52,7 +52,15 @@ const acceptData = (proxy: Probe, isChosen: (length: number) => boolean): Promis
     'small-data',
   );
 
-/** Decrypt gets a ciphertext that was made for another caller, as it does from KMS. */
+/** KMS decrypts for any caller and operation, whichever the ciphertext was made for. */
+const decryptForOther = (proxy: Probe, sample: Sample, madeFor: Caller, caller?: Caller) =>
+  inContext(
+    `the ciphertext was made ${describeVariation({ caller: madeFor })}`,
+    () => decrypt(proxy, sample, caller),
+    { topic: 'other-request-metadata' },
+  );
+
+/** The caller first decrypts its own ciphertext, which shows whether the proxy serves it at all. */
 const acceptCallers = (proxy: Probe, callers: readonly Caller[]): Promise<void> =>
   checkEach(callers, async (caller) => {
     await checkRoutes(
@@ -61,8 +69,11 @@ const acceptCallers = (proxy: Probe, callers: readonly Caller[]): Promise<void> 
       (operation, request) => proxy.succeed(operation, request),
       caller,
     );
-    await decrypt(proxy, await encrypt(proxy, toEncrypt(proxy, createData(), caller)));
-    await decrypt(proxy, findSample(proxy), caller);
+    const sample = await encrypt(proxy, toEncrypt(proxy, createData(), caller));
+    await decrypt(proxy, sample, caller);
+    await decryptForOther(proxy, sample, caller);
+    const { awsPrincipalArn } = describeCaller(proxy.plan, '');
+    await decryptForOther(proxy, findSample(proxy), { awsPrincipalArn }, caller);
   });
 
 function describeLongCaller({ plan }: Probe): Caller {
@@ -156,8 +167,8 @@ export const REQUEST_CLAUSES: readonly Clause[] = [
         ['GenerateDataKey', 'GenerateDataKeyWithoutPlaintext', 'ReEncrypt'],
         async (kmsOperation) => {
           const sample = await encrypt(proxy, toEncrypt(proxy, createData(), { kmsOperation }));
+          await decryptForOther(proxy, sample, { kmsOperation });
           await decrypt(proxy, sample, { kmsOperation: 'ReEncrypt' });
-          await decrypt(proxy, sample);
         },
       ),
   },
