@@ -37,7 +37,6 @@ function build(files: readonly string[], commands: (folder: string) => string[][
 const SDKS = {
   Go: {
     modelled: '*types.',
-    other: '*smithy.GenericAPIError',
     install(): string[] {
       const folder = build(['main.go', 'go.mod'], (to) => [
         [goProgram(), 'build', '-o', `${to}/caller`],
@@ -47,7 +46,6 @@ const SDKS = {
   },
   Java: {
     modelled: '',
-    other: 'CloudHsmV2Exception',
     install(): string[] {
       const folder = build(['Caller.java', 'pom.xml'], (to) => [
         ['mvn', '--quiet', '--batch-mode', COPY_JARS, `-DoutputDirectory=${to}`],
@@ -181,10 +179,9 @@ test.each(Object.entries(SDKS))(
       code: 'CloudHsmResourceNotFoundException',
       message: expect.stringContaining(unknown.BackupId) as string,
     });
-    // an error that is not in CloudHSM's model
     expect(await call('DeleteBackup', { BackupId: 'x' })).toEqual({
-      type: sdk.other,
-      code: 'ValidationException',
+      type: `${sdk.modelled}CloudHsmInvalidRequestException`,
+      code: 'CloudHsmInvalidRequestException',
       message: expect.stringContaining('backupId') as string,
     });
 

@@ -40,12 +40,19 @@ interface Request extends ServiceRequest {
 
 const isKnown = (action: string): boolean => Object.hasOwn(CLOUDHSM_ACTIONS, action);
 
-/** @throws UnknownOperationException, SerializationException, ValidationException */
+/** @throws UnknownOperationException, SerializationException, CloudHsmInvalidRequestException */
 export function parseCloudHsmRequest(action: string, given: unknown): ParsedRequest {
   const declared = isKnown(action) ? CLOUDHSM_ACTIONS[action] : undefined;
   if (!declared) throw new KeyspanError('UnknownOperationException');
-  const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;
-  return { ...declared, action, params };
+  try {
+    const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;
+    return { ...declared, action, params };
+  } catch (error) {
+    if (!isKeyspanError(error, 'ValidationException')) throw error;
+    // CloudHSM has the message of other services, but its own code
+    const { message, detail } = error;
+    throw new KeyspanError('CloudHsmInvalidRequestException', message, { detail });
+  }
 }
 
 /** The CloudHSM V2 API (BaldrApiService, 2017-04-28). */

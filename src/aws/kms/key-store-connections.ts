@@ -2,6 +2,7 @@ import type { Events } from '../../audit/events.js';
 import { equalConstantTime, wipe } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { deadlineIn, pause } from '../../core/deadline.js';
+import { isKeyspanError } from '../../core/errors.js';
 import { ConnectionFailure } from '../../core/key-stores/connection-failure.js';
 import type {
   KeyStoreConnector,
@@ -17,6 +18,7 @@ import type { Vault, VaultDirectory } from '../../core/vault.js';
 import { retryOnConflict } from '../../store/change.js';
 import type { Sealer } from '../../store/sealed.js';
 import { unsupported } from './formats/key-spec.js';
+import { createUnreachableVault } from './key-stores/unreachable-vault.js';
 import {
   changeKeyStorePart,
   isSamePlace,
@@ -87,6 +89,8 @@ export class Connections implements AsyncDisposable {
   readonly #closing = new AbortController();
   /** key stores that another daemon has connected, and that this one has yet to open */
   readonly #unopened = new Map<string, StoredKeyStore>();
+  /** for the connected key stores whose cluster could not be found when they were resumed */
+  readonly #unreachable = new Map<string, Vault>();
   /** the key stores whose next attempt gets an injected fault */
   readonly #failing = new Set<string>();
 
@@ -147,7 +151,11 @@ export class Connections implements AsyncDisposable {
   directory(vaults: VaultDirectory): VaultDirectory {
     return {
       own: (region) => vaults.own(region),
-      byId: (id) => this.#open.get(id)?.vault ?? this.#openFollowed(id) ?? vaults.byId(id),
+      byId: (id) =>
+        this.#open.get(id)?.vault ??
+        this.#openFollowed(id) ??
+        this.#unreachable.get(id) ??
+        vaults.byId(id),
     };
   }
 
@@ -251,6 +259,7 @@ export class Connections implements AsyncDisposable {
   #end({ id }: KeyStoreName): void {
     const open = this.#open.get(id);
     this.#open.delete(id);
+    this.#unreachable.delete(id);
     if (open) this.#opener(open.store.place.type).disconnect(open.vault);
   }
 
@@ -262,6 +271,8 @@ export class Connections implements AsyncDisposable {
       this.#open.set(store.id, { vault, store });
     } catch (error) {
       this.#options.log.warn({ err: error, store: store.id }, 'a key store cannot be used');
+      if (isKeyspanError(error, 'KMSInvalidStateException'))
+        this.#unreachable.set(store.id, createUnreachableVault(store.id, error));
     } finally {
       wipe(...secrets);
     }

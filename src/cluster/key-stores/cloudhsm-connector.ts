@@ -28,7 +28,13 @@ import { ClusterVault } from '../sessions/cluster-vault.js';
 import { VaultReader, type VaultReaderOptions } from '../sessions/vault-reader.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import { isExpected, waitWhileExpected } from '../sessions/wait-for-hsm.js';
-import { explainEnforcement, tooFewHsms, toVaultOptions, ZONES_MIN } from './key-store-vault.js';
+import {
+  clusterGone,
+  explainEnforcement,
+  tooFewHsms,
+  toVaultOptions,
+  ZONES_MIN,
+} from './key-store-vault.js';
 import { resumeKmsUser, takeOverKmsUser } from './kms-user.js';
 import { isChangingType } from '../../protocol/cloudhsm/usable-states.js';
 
@@ -55,10 +61,10 @@ export class CloudHsmOpener<C extends ServedCluster> implements KeyStoreOpener<C
     this.#clusters = clusters;
   }
 
-  /** @throws KeyspanError VaultUnavailable when the cluster was deleted */
+  /** @throws KeyspanError KMSInvalidStateException when the cluster was deleted */
   resume(store: Store, secret: Uint8Array): Vault {
     const cluster = this.find(store);
-    if (!cluster) throw unavailableError('cluster-gone');
+    if (!cluster) throw clusterGone();
     return this.open(store, cluster, resumeKmsUser(cluster, secret));
   }
 

@@ -38,6 +38,9 @@ function cannotCommunicate(reason: string | undefined): KeyspanError {
     : new ExplainedError('KMSInvalidStateException', reason, UNAVAILABLE, detail);
 }
 
+export const clusterGone = (): KeyspanError =>
+  cannotCommunicate(UNAVAILABLE_MESSAGES['cluster-gone']);
+
 const mtlsEnforced = (): KeyspanError =>
   new KeyspanError('VaultUnavailable', 'the cluster enforces mutual TLS');
 

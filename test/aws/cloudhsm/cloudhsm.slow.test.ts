@@ -297,8 +297,8 @@ describe('invalid parameters', () => {
   ])('%s %#', async (action, params, field) => {
     const { status: code, json } = await raw(action, params);
     expect(code).toBe(400);
-    expect(json).toMatchObject({ __type: 'ValidationException' });
-    const { message } = json as { message: string };
+    expect(json).toMatchObject({ __type: 'CloudHsmInvalidRequestException' });
+    const { Message: message } = json as { Message: string };
     expect(message).toContain(`1 validation error detected:`);
     expect(message).toContain(`at '${field}' failed to satisfy constraint`);
   });

@@ -64,6 +64,22 @@ test("a key is deleted on its date although its store's cluster is gone", MANY_S
   await real.run('key-store delete ours');
 });
 
+test(
+  "a key fails alike before and after a restart if its store's cluster is gone",
+  MANY_STEPS,
+  async () => {
+    const { real, original, key } = await start();
+    await real.run(`cluster delete ${original} --yes`);
+    const refusal = 'KMSInvalidStateException';
+    await expect(real.expectDecrypts(key)).rejects.toThrow(refusal);
+    await real.restart();
+    await expect(real.expectDecrypts(key)).rejects.toThrow(refusal);
+    await real.scheduleDeletion(key);
+    await real.run('clock advance 8d');
+    expect(await real.daemon.auditLog()).toContain('"DeleteKey"');
+  },
+);
+
 test("a snapshot's keys follow their key store to another cluster", MANY_STEPS, async () => {
   const { real, original, key, restoreBackup, moveTo } = await start();
   const keys = [key, await real.createKey('ours')];

@@ -97,7 +97,7 @@ describe('a valid request', () => {
 });
 
 const one = (problem: string): string =>
-  `ValidationException: 1 validation error detected: ${problem}`;
+  `CloudHsmInvalidRequestException: 1 validation error detected: ${problem}`;
 const broken = (value: string, path: string, constraint: string): string =>
   one(`Value '${value}' at '${path}' failed to satisfy constraint: Member must ${constraint}`);
 const pattern = (text: string): string => `satisfy regular expression pattern: ${text}`;
