@@ -5,6 +5,7 @@ import { readStableLines } from '../support/manual/stable-lines.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { REVIEW_RULES } from '../../src/verdicts/review/review.js';
 import { formatReview } from '../../src/verdicts/review-report.js';
+import { OpensslAuthorities } from '../support/cryptography/openssl-authorities.js';
 import {
   admin,
   BACKUP,
@@ -63,6 +64,11 @@ const PUBLIC_TABLE = {
 };
 const STORE = { CustomKeyStoreId: 'cks-1', CloudHsmClusterId: ID, ConnectionState: 'CONNECTED' };
 
+function certifyClient(): string {
+  using authorities = new OpensslAuthorities();
+  return authorities.certify('cluster', { extensions: ['extendedKeyUsage=clientAuth'] });
+}
+
 const EVIDENCE: Record<string, object> = {
   'not-activated': withCluster({ State: 'INITIALIZED' }),
   'hsm-degraded': withCluster({
@@ -72,6 +78,7 @@ const EVIDENCE: Record<string, object> = {
   'one-zone': withCluster({ SubnetMapping, Hsms: hsms('a', 'a') }),
   'no-spare-hsm': withCluster({ SubnetMapping, Hsms: hsms('a', 'b') }),
   'certificate-expiry': withCluster({ Certificates: { ClusterCertificate: CERTIFICATE } }),
+  'certificate-extensions': withCluster({ Certificates: { ClusterCertificate: certifyClient() } }),
   'hsm-identity': UNINITIALIZED,
   'invalid-claim': UNINITIALIZED,
   'no-recent-backup': { backups: { Backups: [backup('backup-old', 9)] } },

@@ -12,6 +12,7 @@ import * as field from '../../protocol/aws/cloudhsm.js';
 import { list, oneOf, required } from '../../protocol/aws/shapes.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { noteMissedChanges, sourceBackup } from './backups.js';
+import { noteRefusedChain } from './certificate-rule.js';
 import { describeClusterWithTags } from './clusters.js';
 import { applyModeRule } from './mode-rule.js';
 import { readTags } from './request-tags.js';
@@ -149,10 +150,11 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
     },
     response: { State: oneOf(...field.CLUSTER_STATES), StateMessage: field.STATE_MESSAGE },
     access: on.cluster(),
-    run: async (parts, params, caller) => {
+    run: async (parts, params, caller, call) => {
       const cluster = requireCluster(parts, params.ClusterId, caller);
       const { SignedCert: signedCert, TrustAnchor: trustAnchor } = params;
       await parts.control.initialize(cluster, { signedCert, trustAnchor });
+      noteRefusedChain(call, { signedCert, trustAnchor });
       const State = shownState(cluster.record, JUST_REQUESTED);
       return { State, StateMessage: getStateMessage(State) };
     },

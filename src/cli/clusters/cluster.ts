@@ -118,7 +118,7 @@ function defineReview(cluster: Command): void {
       "the HSM manufacturer's root certificate, to verify an uninitialized cluster",
     )
     .option('--signed-cert <file>', 'the signed cluster certificate that you will upload')
-    .option('--trust-anchor <file>', 'the certificate of the CA that issued --signed-cert')
+    .option('--trust-anchor <file>', "the CA of --signed-cert, or of the cluster's certificate")
     .option('--report <file>', 'write the report as JSON')
     .option('--junit <file>', "write the report in JUnit's XML format")
     .option('--baseline <file>', 'do not fail for findings that an earlier --report lists')

@@ -23,6 +23,7 @@ import { describeEni, openEniSocket } from './eni-socket.js';
 import { ServiceError, UnexpectedResponse } from '../service-error.js';
 import { signUpgrade, type CredentialSource } from './signed-identity.js';
 import type { TlsOptions } from './tls-options.js';
+import { isRefusedChain } from './refused-chain.js';
 import { classifyFailure } from './failure-causes.js';
 
 /** The identity of a client: a certificate, or an access key that signs the WebSocket handshake. */
@@ -82,6 +83,7 @@ export function isFatal(error: unknown): boolean {
   const cause = error instanceof KeyspanError ? error.cause : error;
   if (cause instanceof KeyspanError) return true;
   if (cause instanceof UnexpectedResponse) return cause.isPermanent;
+  if (isRefusedChain(cause)) return true;
   const code = (cause as { code?: unknown } | undefined)?.code;
   return typeof code === 'string' && TLS_REFUSAL.test(code);
 }

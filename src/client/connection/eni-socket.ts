@@ -9,6 +9,7 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { sendHandshake } from './handshake.js';
 import { KEY_EXCHANGE } from './key-exchange.js';
+import { PeerChain } from './refused-chain.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { UnexpectedResponse } from '../service-error.js';
 import { chooseCiphers } from './tls-options.js';
@@ -33,6 +34,7 @@ export async function openEniSocket<T>(
   { subprotocol, hsmName, tunnel, signal, ...options }: EniSocketOptions,
   take: (socket: WebSocket, stream: Duplex, headers: IncomingMessage['headers']) => T,
 ): Promise<T> {
+  const chain = new PeerChain();
   const socket = new WebSocket(endpoint, subprotocol, {
     ...KEY_EXCHANGE,
     ...chooseCiphers(),
@@ -45,7 +47,10 @@ export async function openEniSocket<T>(
       return checkHsmIdentity(peer, hsmName) as unknown as boolean;
     },
     perMessageDeflate: false,
-    finishRequest: (opening) => sendHandshake(opening, signal),
+    finishRequest: (opening) => {
+      chain.watch(opening);
+      sendHandshake(opening, signal);
+    },
     followRedirects: false,
   });
   return await new Promise<T>((resolve, reject) => {
@@ -55,7 +60,7 @@ export async function openEniSocket<T>(
         resolve(take(socket, stream, headers));
       });
     });
-    socket.on('error', reject);
+    socket.on('error', (error) => reject(chain.explain(error)));
     socket.once('unexpected-response', (_request, response) => {
       void readRefusal(response, response)
         .then(reject)

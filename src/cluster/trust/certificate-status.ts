@@ -1,6 +1,11 @@
 // Finds out what may keep clients from accepting the certificates that a cluster already has.
 import type { X509Certificate } from 'node:crypto';
 import { DAY_MS } from '../../core/clock.js';
+import {
+  listServerProblems,
+  NO_BASIC_CONSTRAINTS,
+  type ChainRole,
+} from '../../core/cryptography/server-chain.js';
 import { LIMITS } from '../../core/limits.js';
 import { readCertificates } from '../../core/text/input-keys.js';
 import { formatName, KEY_USAGES, readExtensions } from '../../core/x509.js';
@@ -34,26 +39,8 @@ function judgeValidity(certificate: X509Certificate, nowMs: number): Certificate
   return leftMs < LIMITS.certificate_expiry_warning_days * DAY_MS ? 'expiring' : 'valid';
 }
 
-const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
-const SERVER_USAGES =
-  KEY_USAGES.digitalSignature | KEY_USAGES.keyEncipherment | KEY_USAGES.keyAgreement;
-
-/** The extensions that OpenSSL accepts as critical in a TLS server's chain. */
-const MAY_BE_CRITICAL = new Set([
-  'keyUsage',
-  'basicConstraints',
-  '551d11', // subject alternative name
-  '551d1e', // name constraints
-  '551d1f', // CRL distribution points
-  '551d20', // certificate policies
-  '551d21', // policy mappings
-  '551d24', // policy constraints
-  '551d25', // extended key usage
-  '551d36', // inhibit anyPolicy
-]);
-
 /** What OpenSSL requires of a TLS server's chain with X509_V_FLAG_X509_STRICT. */
-function listStrictProblems(certificate: X509Certificate, role: 'cluster' | 'ca'): string[] {
+function listStrictProblems(certificate: X509Certificate, role: ChainRole): string[] {
   const extensions = readExtensions(certificate);
   const find = (name: string) => extensions?.find((one) => one.name === name);
   const isCa = role === 'ca';
@@ -61,21 +48,17 @@ function listStrictProblems(certificate: X509Certificate, role: 'cluster' | 'ca'
   const constraints = find('basicConstraints');
   // the first byte of the BIT STRING's content counts its unused bits
   const usages = find('keyUsage')?.value[3];
-  // Node calls the extended key usage `keyUsage`
-  const purposes = certificate.keyUsage as readonly string[] | undefined;
   const problems = {
-    'it has no Basic Constraints': isCa && !constraints,
+    [NO_BASIC_CONSTRAINTS]: isCa && !constraints,
     'its Basic Constraints are not critical': isCa && constraints?.isCritical === false,
     'it has no Key Usage': isCa && usages === undefined,
     'it has no Subject Key Identifier': isCa && !find('subjectKeyId'),
     'it has no Authority Key Identifier': extensions && !isRoot && !find('authorityKeyId'),
-    'its Key Usage does not allow TLS': !isCa && ((usages ?? SERVER_USAGES) & SERVER_USAGES) === 0,
     'its Key Usage is that of a CA':
       !certificate.ca && ((usages ?? 0) & KEY_USAGES.keyCertSign) > 0,
-    'its Extended Key Usage lacks serverAuth': purposes && !purposes.includes(SERVER_AUTH),
-    'it has a critical extension that clients do not handle': extensions?.some(
-      ({ name, isCritical }) => isCritical && !MAY_BE_CRITICAL.has(name),
-    ),
   };
-  return Object.entries(problems).flatMap(([problem, applies]) => (applies ? [problem] : []));
+  const strict = Object.entries(problems).flatMap(([problem, applies]) =>
+    applies ? [problem] : [],
+  );
+  return [...new Set([...strict, ...listServerProblems(certificate, role)])];
 }

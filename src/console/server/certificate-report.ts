@@ -2,6 +2,7 @@ import { createHash, X509Certificate, type KeyObject } from 'node:crypto';
 import type { Attestation } from '../../cluster/trust/ceremony-certificates.js';
 import { checkClaim } from '../../protocol/cloudhsm/trust-anchor.js';
 import { isChained, readRequest } from '../../core/cryptography/hsm-identity.js';
+import { listChainFaults } from '../../core/cryptography/server-chain.js';
 import { checkPoint } from '../../core/cryptography/spki.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
@@ -74,6 +75,11 @@ export async function inspectClaim(
     passed: false,
     isAdvice: true,
   }));
+  const chain = readCertificates(`${claim.signedCert}\n${claim.trustAnchor}`);
+  for (const fault of listChainFaults(chain)) {
+    const text = `${fault.text} Correct that before you initialize the cluster.`;
+    advice.push({ text, passed: false, isAdvice: true });
+  }
   if (advice.length > 0) return { certificates, checks: advice };
   const text = "The certificate has the cluster's key, is valid, and chains to the trust anchor.";
   return { certificates, checks: [{ text, passed: true }] };

@@ -76,6 +76,17 @@ export const UNCERTAIN_AWS_RULES = {
     advice: 'Try the request on AWS, or allow the action without the condition.',
     source: 'inferred',
   },
+  'cluster-certificate': {
+    kind: 'request',
+    outcome,
+    title: "a cluster's certificate or CA with extensions that TLS clients refuse",
+    problem: "AWS's client may refuse the certificates with which a cluster was initialized",
+    reason:
+      "the certificates meet AWS's rules for initialization, but fail the verification that its " +
+      'guide suggests. A cluster is initialized only once',
+    advice: 'Before InitializeCluster, test the chain with openssl verify -purpose sslserver.',
+    source: 'inferred from the CloudHSM guide, "Initialize the cluster"',
+  },
   'unknown-variable': {
     kind: 'request',
     outcome,

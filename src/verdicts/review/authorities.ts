@@ -1,5 +1,6 @@
 // The CAs above a cluster's certificate. Only outputs other than describe-clusters have them.
 import type { X509Certificate } from 'node:crypto';
+import { KeyspanError } from '../../core/errors.js';
 import { parseCertificates, type Case } from './case.js';
 import { buildChain } from './chain.js';
 import type { Fields } from './pages.js';
@@ -37,4 +38,24 @@ export function findAuthorities(given: Case): string {
     .filter((ca) => !attached.some(({ raw }) => raw.equals(ca.raw)))
     .map((ca) => ca.toString())
     .join('');
+}
+
+/**
+ * After initialization, only the cluster's own trust anchor can be named. Another one would take
+ * the place of the CAs in the evidence, and hide their findings.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function requireFittingCertificates({ cluster, certificates }: Case): void {
+  if (cluster.State === 'UNINITIALIZED') return;
+  const { trustAnchor, ...others } = certificates;
+  if (Object.keys(others).length > 0) {
+    const message = 'Roots and --signed-cert can be verified only for an UNINITIALIZED cluster.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
+  if (trustAnchor === undefined) return;
+  const [signed, ...attached] = parseCertificates(cluster.Certificates?.ClusterCertificate);
+  const available = [...parseCertificates(trustAnchor), ...attached];
+  if (signed && !buildChain(signed, available).looseEnd) return;
+  const message = "--trust-anchor must have all CAs from the cluster's certificate to its root.";
+  throw new KeyspanError('KeyspanUsage', message);
 }

@@ -9,7 +9,8 @@ import { Unchecked, UnknownValue } from './evidence.js';
 import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
 import { findAuthorities } from './authorities.js';
 import { buildChain } from './chain.js';
-import { expiresSoon, listExpiries } from './expiry.js';
+import { listExpiries } from './expiry.js';
+import { EXTENSION_RULE, needsNewCa } from './extension-rule.js';
 import {
   activate,
   completeChain,
@@ -24,9 +25,8 @@ import { addSecondZone, addSpareHsms, startAgain } from './remedies/zones.js';
 import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
 
 function replaceCertificate(plan: Plan): void {
-  const { cluster, certificates, atMs } = plan.given;
-  if (cluster.State !== 'UNINITIALIZED') return prepareForExpiry(plan);
-  signAgain(plan, { needsNewCa: expiresSoon(certificates.trustAnchor, atMs) });
+  if (plan.given.cluster.State !== 'UNINITIALIZED') return prepareForExpiry(plan);
+  signAgain(plan, { needsNewCa: needsNewCa(plan.given) });
 }
 
 function* judgeZones({ cluster }: Case): Iterable<Issue> {
@@ -225,6 +225,7 @@ export const CLUSTER_RULES = {
     exempt: unlessHsms,
     judge: judgeExpiry,
   },
+  'certificate-extensions': EXTENSION_RULE,
   'hsm-identity': {
     kind: 'fault',
     title: 'an HSM that cannot be verified',

@@ -17,6 +17,7 @@ export const REPAIR_ORDER: readonly string[] = [
   // what cannot wait
   'hsm-identity',
   'invalid-claim',
+  'certificate-extensions',
   'not-activated',
   'no-recent-backup',
   'open-group',

@@ -2,6 +2,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { EvidenceFile, Review, ReviewedRule } from '../../protocol/cloudhsm/review.js';
 import { BACKUP_RULES } from './backup-rules.js';
+import { requireFittingCertificates } from './authorities.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
 import { Evidence, Unchecked, UnknownValue } from './evidence.js';
 import { dismissForeignItems } from './foreign-items.js';
@@ -133,10 +134,7 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   const evidence = new Evidence(plan.files, plan.problems);
   const atMs = findTime(evidence, plan);
   const given = { evidence, cluster: evidence.chooseCluster(plan.cluster), atMs, certificates };
-  if (Object.keys(certificates).length > 0 && given.cluster.State !== 'UNINITIALIZED') {
-    const message = 'Roots and certificates can be verified only for an UNINITIALIZED cluster.';
-    throw new KeyspanError('KeyspanUsage', message);
-  }
+  requireFittingCertificates(given);
   const rules: ReviewedRule[] = [];
   const found: FoundIssue[] = [];
   const inDoubt: string[] = [];

@@ -43,6 +43,22 @@ describe('before activation', MANY_STEPS, () => {
     await cluster.repair(['not-activated']);
   });
 
+  test('a certificate that is only for clients', async () => {
+    const cluster = await ReviewedCluster.create();
+    const name = (signed: string) => {
+      const [first, second] = [signed, 'ca.crt'].map((file) => join(cluster.folder, file));
+      cluster.options = ['--signed-cert', first, '--trust-anchor', second];
+    };
+    await cluster.sign('cluster', 'ca', 3652);
+    await cluster.shell(`echo extendedKeyUsage=clientAuth > client.ext
+      openssl x509 -req -in cluster.csr -CA ca.crt -CAkey ca.key -days 3652 \\
+        -extfile client.ext -out client.crt`);
+    name('client.crt');
+    await cluster.follow(["certificate-extensions: The cluster's certificate: fault"]);
+    name(`${cluster.id}_CustomerHsmCertificate.crt`);
+    expect((await cluster.review()).findings).toEqual([]);
+  });
+
   test('one subnet', async () => {
     const cluster = await ReviewedCluster.create({ subnets: 1 });
     await cluster.repair(['one-zone']);
