@@ -28,7 +28,7 @@ export interface ExternalKeyStoresOptions {
   /** where the exchanges with proxies are reported */
   readonly monitors: {
     find(keyStore: string): Pick<ProxyMonitor, 'watch'>;
-    note(keyStore: string, exchange: Exchange): void;
+    note(keyStore: string, exchange: Exchange, isTrial: boolean): void;
   };
   /** the vaults on the installation's HSMs */
   readonly vaults: VaultDirectory;
@@ -70,7 +70,7 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     if (isPrivate(place)) return await this.#requireService(store);
     const action = step === 'create' ? 'CreateCustomKeyStore' : 'UpdateCustomKeyStore';
     try {
-      using client = this.#client(store, secret);
+      using client = this.#client(store, secret, { isTrial: true });
       await client.health(buildHealth(action, randomUUID()));
     } catch (error) {
       throw toException(error, 'store');
@@ -124,7 +124,11 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
     return requireService(store, findService);
   }
 
-  #client({ id, place, region }: ProxyStore, secretAccessKey: Uint8Array): ProxyClient {
+  #client(
+    { id, place, region }: ProxyStore,
+    secretAccessKey: Uint8Array,
+    { isTrial = false } = {},
+  ): ProxyClient {
     const { endpoint, path: uriPath, accessKeyId } = place;
     const access = { endpoint, uriPath, region, accessKeyId, secretAccessKey };
     const { settings, targets = {}, monitors } = this.#options;
@@ -136,7 +140,9 @@ export class ExternalKeyStores implements KeyStoreConnector<ProxyLocation>, Disp
       ...(isPrivate(place) && { target: named?.[1] ?? '127.0.0.1' }),
       ...(place.ca !== undefined && { ca: [settings.ca, place.ca].join('\n') }),
     };
-    return new ProxyClient(access, { ...settings, ...own }, (one) => monitors.note(id, one));
+    return new ProxyClient(access, { ...settings, ...own }, (one) =>
+      monitors.note(id, one, isTrial),
+    );
   }
 
   #vault({ id, region }: ProxyStore, client: ProxyClient): Vault {

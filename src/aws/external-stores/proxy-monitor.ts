@@ -79,11 +79,13 @@ export class ProxyMonitor {
     await this.#checking;
   }
 
-  note(exchange: Exchange): void {
+  /** @param isTrial whether it has tried new settings, which say nothing about those in use */
+  note(exchange: Exchange, isTrial = false): void {
     const { operation, answer, failure } = exchange;
     this.#exchanges.push(describeExchange(exchange));
     if (this.#exchanges.length > LIMITS.key_store_traced_max) this.#exchanges.shift();
     this.#count += 1;
+    if (isTrial && this.#client) return;
     const isHealth = operation === 'GetHealthStatus';
     if (isHealth) this.#checkedAt = deadlineIn(0);
     if (isHealth && answer) this.#described = answer as XksResponses['GetHealthStatus'];

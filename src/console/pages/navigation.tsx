@@ -1,3 +1,4 @@
+import { effect } from '@preact/signals';
 import { useState } from 'preact/hooks';
 import { GROUPS, PAGES, type PageEntry } from './pages.js';
 import { currentPage, link, params } from './state/route.js';
@@ -27,8 +28,16 @@ const CLUSTER_PARAMETERS: Readonly<Record<string, string>> = {
   review: 'cluster',
 };
 
+/** What was typed on the pages whose fields are in the address. */
+const typed = new Map<string, typeof params.value>([['access', {}]]);
+effect(() => {
+  if (typed.has(currentPage.value)) typed.set(currentPage.value, params.value);
+});
+
 /** The link to Initialization always offers a new cluster. */
-function linkKeepingCluster(path: string): string {
+function linkKeepingView(path: string): string {
+  if (typed.has(path))
+    return link(path, path === currentPage.value ? params.value : typed.get(path));
   const [from, to] = [CLUSTER_PARAMETERS[currentPage.value], CLUSTER_PARAMETERS[path]];
   const isKept = from && to && path !== 'initialization';
   return link(path, isKept ? { [to]: params.value[from] } : {});
@@ -42,7 +51,7 @@ function Group({ name, current }: { name: string; current: PageEntry }) {
       {pages.map(({ path, title, icon }) => (
         <a
           key={path}
-          href={linkKeepingCluster(path)}
+          href={linkKeepingView(path)}
           aria-current={path === current.path ? 'page' : undefined}
         >
           <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">

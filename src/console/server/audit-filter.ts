@@ -1,4 +1,4 @@
-import { shortenArn } from '../../core/arn.js';
+import { lastPart, shortenArn } from '../../core/arn.js';
 import { SEAL_START } from '../../core/audit-seal.js';
 import { tryOr } from '../../core/fallback.js';
 import { isKmsKeyId } from '../../core/ids.js';
@@ -76,11 +76,16 @@ function filterByAction(given: string): Filter {
 const isNamed = (name: string, wanted: string): boolean =>
   name === wanted || shortenArn(name) === wanted;
 
-const filterByCaller = (caller: string): Filter => ({
-  // a record without a caller says "Unknown", and its row says "unknown"
-  mayMatch: matchWords(caller),
-  matches: (record) => listCallerNames(record).some((name) => isNamed(name, caller)),
-});
+function filterByCaller(given: string): Filter {
+  // a session's records name its role without the path
+  const caller = given.replace(/(?<=(?:^|:)role\/).*\//, '');
+  return {
+    // a record without a caller says "Unknown", and its row says "unknown"
+    mayMatch: matchWords(lastPart(caller)),
+    matches: (record) =>
+      listCallerNames(record).some((name) => isNamed(name, caller) || isNamed(name, given)),
+  };
+}
 
 function filterByKey(given: string, listAliases: ListAliases): Filter {
   const prefix = isKmsKeyId(given) ? 'key/' : 'alias/';

@@ -60,8 +60,8 @@ export class ProxyMonitors {
     return monitor;
   }
 
-  note(store: string, exchange: Exchange): void {
-    this.find(store).note(exchange);
+  note(store: string, exchange: Exchange, isTrial: boolean): void {
+    this.find(store).note(exchange, isTrial);
     const { operation, ms, failure } = exchange;
     this.#metrics.histogram('keyspan_xks_proxy_latency_seconds', { store, operation }).observe(ms);
     if (!failure) return;

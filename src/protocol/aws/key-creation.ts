@@ -73,3 +73,6 @@ export async function withdrawKey(
     return false;
   }
 }
+
+export const INVALID_TAG_CHARACTER = /[^\p{L}\p{Z}\p{N}_.:/=+@-]/u;
+export const TAG_CHARACTERS = 'letters, digits, spaces and _ . : / = + - @';

@@ -458,7 +458,7 @@ export const OPERATOR_ACTIONS = {
     }>(),
   ),
   LenienciesTake: action(empty, returns<Leniencies>()),
-  ClockShow: action(empty, returns<ClockStatus>()),
+  ClockShow: action(empty, returns<ClockStatus>(), { console: 'read' }),
   ClockAdvance: action(
     object({ byMs: offset, force: orElse(flag, false) }),
     returns<ClockStatus>(),

@@ -55,6 +55,8 @@ test('the filters match exactly', async () => {
   await expect.poll(() => readColumn(5)).toEqual(['AccessDenied']);
   await tab.field('Caller').fill('role/bill');
   await tab.sees('No record matches');
+  await tab.field('Caller').fill('arn:aws:iam::123456789012:role/a-path/billing');
+  await expect.poll(() => readColumn(5)).toEqual(['AccessDenied']);
   await tab.go('audit');
   await tab.field('Only denials').check();
   await expect

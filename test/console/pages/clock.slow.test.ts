@@ -54,6 +54,16 @@ test('the clock stays if more would go than was listed', async () => {
   expect((await suite.scene.json('keyspan clock show --json')).offsetMs).toBe(0);
 });
 
+test('the clock stays if someone else has moved it since the question', async () => {
+  await advance('8');
+  await suite.tab.sees('alias/filler-2', dialog());
+  await run('keyspan clock advance 1d');
+  await agree('Advance');
+  await suite.tab.sees('someone else has just moved it');
+  await run('keyspan clock reset --force');
+  expect(await run('keyspan key show filler-2')).toContain('PendingDeletion');
+});
+
 test('a backup shows its end, and can be kept', async () => {
   const { tab } = suite;
   const [kept, deleted] = [await takeBackup(), await takeBackup()];

@@ -27,6 +27,12 @@ describe('a key', () => {
     await runCommandOf('Set the tag');
     expect((await show()).tags).toEqual({ '-team': 'a b' });
     await tab.button('Remove -team=a b').waitFor();
+    await tab.field('Tag value').fill('mine*');
+    await tab.sees('A tag can have only', tab.page.locator('.field').getByRole('alert'));
+    await tab.field('Tag value').fill('mine');
+    await tab.button('Set the tag').click();
+    await tab.sees('Its value is now "a b"', tab.page.getByRole('dialog'));
+    await tab.button('Cancel').click();
     await tab.expectAccessible();
     await tab.press('Remove -team=a b');
     await tab.field('Setting').selectOption('Description');

@@ -234,6 +234,15 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
 
     await tab.go('key-stores');
     await follow('theirs');
+    await tab.expectAccessible();
+    const { CustomKeyStores } = await scene.kms.describeCustomKeyStores({
+      CustomKeyStoreName: 'theirs',
+    });
+    const id = CustomKeyStores[0].CustomKeyStoreId;
+    const wrong = { AccessKeyId: 'A'.repeat(20), RawSecretAccessKey: 'A'.repeat(43) };
+    const update = { CustomKeyStoreId: id, XksProxyAuthenticationCredential: wrong };
+    await expect(scene.kms.updateCustomKeyStore(update)).rejects.toThrow(/credential/i);
+    expect(JSON.stringify(await scene.operate('Status'))).not.toContain('UNAVAILABLE');
     await tab.button('New credential').click();
     await issue();
     await tab.expectAccessible();

@@ -25,7 +25,8 @@ test('the report shows a finding and the used policy, until a new record begins'
     .poll(() => tab.page.evaluate('navigator.clipboard.readText()'), { timeout: 60_000 })
     .toContain('kms:CreateGrant');
   await tab.expectAccessible();
-  await tab.press('Begin a new record');
+  await tab.button('Begin a new record').click();
+  await tab.page.getByRole('dialog').getByRole('button', { name: 'Begin a new record' }).click();
   await tab.sees('No application has been seen yet');
   await expect(scene.kms.describeKey({ KeyId: 'alias/none' })).rejects.toThrow('not found');
   await tab.comeBack();

@@ -1,3 +1,4 @@
+import { INVALID_TAG_CHARACTER, TAG_CHARACTERS } from '../../../protocol/aws/key-creation.js';
 import { ID_TAG } from '../formats/custom-tags.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
@@ -31,8 +32,6 @@ export function readTags(given: KmsParams<'CreateKey'>['Tags'] = []): Tag[] {
   return tags;
 }
 
-const INVALID_CHARACTER = /[^\p{L}\p{Z}\p{N}_.:/=+@-]/u;
-
 /**
  * Seeded and stored tags are not checked, because older releases accepted any character.
  * @throws TagException
@@ -41,11 +40,11 @@ export function checkTagCharacters(tags: readonly Tag[]): void {
   for (const { key, value } of tags) {
     // this tag is only for emulators, which ignore white space around the id
     const text = key === ID_TAG ? value.trim() : key + value;
-    const [character] = INVALID_CHARACTER.exec(text) ?? [];
+    const [character] = INVALID_TAG_CHARACTER.exec(text) ?? [];
     if (character === undefined) continue;
     const reason =
       `the tag ${JSON.stringify(key)} contains ${JSON.stringify(character)}, ` +
-      'but AWS allows only letters, digits, spaces and _ . : / = + - @';
+      `but AWS allows only ${TAG_CHARACTERS}`;
     throw new ExplainedError('TagException', reason, 'Invalid tag', { kind: 'reason-in-audit' });
   }
 }

@@ -52,7 +52,7 @@ export function readQuestion(
     conditions.set(name, [...(conditions.get(name) ?? []), value]);
   }
   return {
-    principal: principal ?? `arn:aws:iam::${account}:root`,
+    principal: principal && principal !== 'root' ? principal : `arn:aws:iam::${account}:root`,
     action,
     resource: takesResource ? resource : undefined,
     key: takesKey ? key : undefined,

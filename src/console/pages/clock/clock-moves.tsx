@@ -15,18 +15,24 @@ export const lastEffects = signal<ClockEffects>();
 
 const UNLISTED =
   'The clock was not moved, because that would now destroy more than was listed. Try again.';
+const MOVED = 'The clock was not moved, because someone else has just moved it. Try again.';
+
+const readOffset = async (): Promise<number> => (await call('ClockShow', {})).offsetMs;
 
 /** @returns the properties of the button or form that makes the move */
 function defineMove(move: Action<ClockEffects>, question: string, aheadMs: number) {
   const preview = () => call('ClockPreview', { byMs: Math.max(0, aheadMs) });
   let listed = new Set<string>();
+  let offsetMs: number | undefined;
   const confirm = async (): Promise<Question | undefined> => {
+    offsetMs = await readOffset();
     const effects = await preview();
     listed = new Set(listLosses(effects));
     return listed.size > 0 ? [question, <LossesAhead effects={effects} />] : undefined;
   };
   const run = async (): Promise<ClockEffects> => {
     // time goes on while the question is open, and so do other clients
+    if ((await readOffset()) !== offsetMs) throw new ApiError('KeyspanRefused', MOVED);
     const isListed = listLosses(await preview()).every((loss) => listed.has(loss));
     if (!isListed) throw new ApiError('KeyspanRefused', UNLISTED);
     return await move.run();

@@ -167,11 +167,12 @@ function Advance() {
 function AdvanceTo({ item, nowMs }: { item: DueItem; nowMs: number }) {
   const { atMs, kind, name, resource } = item;
   const minutes = Math.max(1, Math.ceil((atMs - nowMs) / UNIT_MS.m));
+  const target = formatDateTime(nowMs + minutes * UNIT_MS.m);
   return (
     <ActionButton
       class="quiet"
       label={`Advance to this: ${KINDS[kind]}, ${name ?? resource}`}
-      {...advance(minutes, 'm', `Advance the clock to ${formatDateTime(atMs)} UTC?`)}
+      {...advance(minutes, 'm', `Advance the clock to ${target} UTC?`)}
     >
       Advance to this
     </ActionButton>

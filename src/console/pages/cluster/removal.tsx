@@ -27,14 +27,23 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
   );
 }
 
-function describeRemoval({ hsms, state }: LiveCluster): string {
+/** @returns what a deletion loses if no HSM can take the last backup */
+const warnOfOldBackup = ({ hsms }: LiveCluster): string | false =>
+  hsms.every(({ state }) => state !== 'ACTIVE') &&
+  'No HSM is in service to take a last backup. A cluster that you restore later lacks all ' +
+    'changes to users since the latest one.';
+
+function describeRemoval(cluster: LiveCluster): string {
+  const { hsms, state } = cluster;
   if (hsms.length > 1) {
     return 'The HSM and its token are removed, provided that the others hold every key and user.';
   }
-  return state === 'ACTIVE'
-    ? 'This is the last HSM, so nothing can use the cluster until you add another. That one is ' +
-        'restored from a backup, which is taken now.'
-    : "The cluster's key goes with its first HSM, so the initialization starts again.";
+  if (state !== 'ACTIVE') {
+    return "The cluster's key goes with its first HSM, so the initialization starts again.";
+  }
+  const backup =
+    warnOfOldBackup(cluster) || 'That one is restored from a backup, which is taken now.';
+  return `This is the last HSM, so nothing can use the cluster until you add another. ${backup}`;
 }
 
 export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
@@ -42,7 +51,7 @@ export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
   const kept =
     state === 'ACTIVE'
       ? ' Its backups stay, and a key store on it stops working until you move it to a restored ' +
-        'cluster.'
+        `cluster. ${warnOfOldBackup(cluster) || ''}`
       : '';
   return (
     <ActionButton

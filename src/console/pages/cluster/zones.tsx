@@ -101,7 +101,7 @@ const HsmCard = ({ hsm, cluster }: { hsm: LiveHsm; cluster: LiveCluster }) => (
     <Sparkline series={hsm.id} />
     {hsm.reason && hsm.state === 'FAILED' && <p class="reason">{hsm.reason}</p>}
     <footer class="row">
-      <HsmButtons hsm={hsm} />
+      <HsmButtons hsm={hsm} isAlone={cluster.hsms.length === 1} />
       <RemoveHsm id={hsm.id} cluster={cluster} />
     </footer>
   </article>
@@ -111,7 +111,7 @@ const HsmCard = ({ hsm, cluster }: { hsm: LiveHsm; cluster: LiveCluster }) => (
  * Each button turns into its opposite in place, so that it keeps the keyboard's focus. None is red,
  * because on this page red means that something is wrong.
  */
-function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
+function HsmButtons({ hsm: { id, state }, isAlone }: { hsm: LiveHsm; isAlone: boolean }) {
   const isDown = ['KILLED', 'STOPPED', 'FAILED'].includes(state);
   const button = (verb: Parameters<typeof changeHsm>[0], text: string) => ({
     action: changeHsm(verb, id),
@@ -128,7 +128,11 @@ function HsmButtons({ hsm: { id, state } }: { hsm: LiveHsm }) {
         {...(state === 'PAUSED' ? button('resume', 'Resume') : button('pause', 'Pause'))}
         blocked={isDown && 'The HSM is not running.'}
       />
-      <ActionButton {...button('wipe', 'Wipe')} confirm={[`Wipe ${id}?`, consequence]} />
+      <ActionButton
+        {...button('wipe', 'Wipe')}
+        blocked={isAlone && 'No other HSM could give the new one its keys.'}
+        confirm={[`Wipe ${id}?`, consequence]}
+      />
     </>
   );
 }

@@ -1,6 +1,6 @@
 // Editing a saved text that someone else may change meanwhile.
 import { useState } from 'preact/hooks';
-import type { Action } from '../state/actions.js';
+import { failure, type Action } from '../state/actions.js';
 import { ApiError } from '../state/api.js';
 import { forgetDraft, keepDraft, readDraft } from '../state/drafts.js';
 import { CodeBlock, Notice } from './layout.js';
@@ -31,6 +31,8 @@ export function useEdit(name: string, saved: string): Edit {
   const change = (changed: Draft | undefined): void => {
     if (changed && changed.text !== saved) keepDraft(name, JSON.stringify(changed));
     else forgetDraft(name);
+    // it was about another text
+    failure.value = undefined;
     redraw({});
   };
   return {
@@ -52,7 +54,10 @@ export const unlessChanged = (edit: Edit, read: () => Promise<string>, save: Act
   command: save.command,
   run: async () => {
     if ((await read()) !== edit.base) {
-      throw new ApiError('KeyspanRefused', 'It was changed elsewhere, so nothing was saved.');
+      throw new ApiError(
+        'KeyspanRefused',
+        'It was changed elsewhere, so nothing was saved. Choose a version above the field.',
+      );
     }
     await save.run();
     edit.discard();

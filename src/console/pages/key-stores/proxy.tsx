@@ -40,7 +40,7 @@ const COLUMNS: readonly Column<ProxyExchange>[] = [
       principal && `${shortenArn(principal)}${viaService ? ` via ${viaService}` : ''}`,
   },
   { title: 'Bytes', class: 'wide end', cell: ({ dataBytes }) => dataBytes },
-  { title: 'Latency', class: 'end', cell: ({ ms }) => formatMs(ms) },
+  { title: 'Latency', class: 'wide end', cell: ({ ms }) => formatMs(ms) },
   {
     title: 'Answer',
     cell: ({ fault, status }) => <Mark tone={fault ? 'bad' : 'ok'}>{fault ?? status}</Mark>,

@@ -1,6 +1,11 @@
-import { ALIAS_RULE, toAliasName } from '../../../protocol/aws/key-creation.js';
+import {
+  ALIAS_RULE,
+  INVALID_TAG_CHARACTER,
+  TAG_CHARACTERS,
+  toAliasName,
+} from '../../../protocol/aws/key-creation.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
-import { ActionButton, ActionForm } from '../components/action-button.js';
+import { ActionButton, ActionForm, type Question } from '../components/action-button.js';
 import { EditConflict, unlessChanged, useEdit } from '../components/edit.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
@@ -92,6 +97,9 @@ function Aliases({ details: key }: Props) {
   );
 }
 
+const checkTag = (text: string): string | false =>
+  INVALID_TAG_CHARACTER.test(text) && `A tag can have only ${TAG_CHARACTERS}`;
+
 function Tags({ details: key }: Props) {
   const [name, value] = [useField(), useField()];
   const params = { KeyId: key.arn, Tags: [{ TagKey: name.value, TagValue: value.value }] };
@@ -102,21 +110,31 @@ function Tags({ details: key }: Props) {
       change(key, ['UntagResource', request], sh`keyspan key untag ${key.id}`, tag),
     ] as const;
   });
-  return (
-    <ActionForm
-      submit="Set the tag"
-      action={change(
+  // `key tag` ends the name at the first equals sign
+  const set = name.value.includes('=')
+    ? kmsAction('TagResource', params, callerAt(key))
+    : change(
         key,
         ['TagResource', params],
         sh`keyspan key tag ${key.id}`,
         `${name.value}=${value.value}`,
-      )}
+      );
+  const askToReplace = async (): Promise<Question | undefined> => {
+    const { tags } = await call('KeyShow', { key: key.arn });
+    if (!Object.hasOwn(tags, name.value) || tags[name.value] === value.value) return undefined;
+    return [`Replace the tag ${name.value}?`, `Its value is now "${tags[name.value]}".`];
+  };
+  return (
+    <ActionForm
+      submit="Set the tag"
+      action={set}
+      confirm={askToReplace}
       onDone={() => [name, value].forEach((field) => field.onInput(''))}
     >
       {items.length > 0 && <Removals items={items} />}
       <div class="fields">
-        <TextField label="Tag name" required {...name} />
-        <TextField label="Tag value" {...value} />
+        <TextField label="Tag name" required problem={checkTag(name.value)} {...name} />
+        <TextField label="Tag value" problem={checkTag(value.value)} {...value} />
       </div>
     </ActionForm>
   );
@@ -140,7 +158,7 @@ function Rotation({ details: key }: Props) {
   const days = useField(String(key.rotation?.periodDays ?? 365));
   const params = { KeyId: key.arn, RotationPeriodInDays: Number(days.value) };
   const isPeriod =
-    /^\d+$/.test(days.value) &&
+    /^\d+$/.test(days.value.trim()) &&
     params.RotationPeriodInDays >= 90 &&
     params.RotationPeriodInDays <= 2_560;
   const canRotate = key.spec === 'SYMMETRIC_DEFAULT' && key.origin === 'AWS_KMS';
@@ -158,7 +176,7 @@ function Rotation({ details: key }: Props) {
       action={change(
         key,
         ['EnableKeyRotation', params],
-        sh`keyspan key rotate ${key.id} --every ${days.value}`,
+        sh`keyspan key rotate ${key.id} --every ${days.value.trim()}`,
       )}
     >
       {key.rotation && <Removals items={[[`every ${key.rotation.periodDays} days`, off]]} />}

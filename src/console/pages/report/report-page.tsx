@@ -23,7 +23,13 @@ export function ReportPage() {
   const { data: received, error }: Query<unknown> = useQuery('OwnRecordSummary', {});
   const data = received as RecordSummary | undefined;
   const reset = (
-    <ActionButton action={defineAction('keyspan report --reset', 'OwnRecordReset', {})}>
+    <ActionButton
+      action={defineAction('keyspan report --reset', 'OwnRecordReset', {})}
+      confirm={[
+        'Begin a new record?',
+        'The findings, denials and policies on this page are discarded, also for keyspan report.',
+      ]}
+    >
       Begin a new record
     </ActionButton>
   );
