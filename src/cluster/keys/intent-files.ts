@@ -6,6 +6,7 @@ import { tryOr } from '../../core/fallback.js';
 import { flushPath } from '../../core/files/flush.js';
 import { isHomeInPlace, requireHomeInPlace } from '../../core/files/home-guard.js';
 import { isHsmKeyId, type ClusterId, type HsmKeyId } from '../../core/ids.js';
+import { unlessMissing } from '../../core/text/input-file.js';
 
 /**
  * The intents of new keys as empty files beside SQLite's database. Such a file takes one flush,
@@ -21,7 +22,7 @@ export class IntentFiles {
   }
 
   list(): HsmKeyId[] {
-    return readdirSync(this.#folder)
+    return (unlessMissing(() => readdirSync(this.#folder)) ?? [])
       .filter((name) => name.startsWith(this.#prefix))
       .map((name) => name.slice(this.#prefix.length))
       .filter(isHsmKeyId);

@@ -69,6 +69,8 @@ export interface LiveEntry {
 const FIRST = { revision: 1, record: null } as const;
 /** How an intent that is only a file reads. Its epoch and purpose come with its commit. */
 const FILED: LedgerEntry = { state: 'intent', epoch: 0, purpose: 'new', proof: null, ...FIRST };
+/** No entry ever has it. */
+const NO_REVISION = Number.MAX_SAFE_INTEGER;
 
 /** A recorded attempt to create a key. */
 export interface Intent {
@@ -217,8 +219,16 @@ export class KeyLedger implements AsyncDisposable {
     const key = this.#key(intent.id);
     const { epoch, purpose } = intent;
     const value = encode({ state: 'live', epoch, purpose, ...FIRST, proof });
+    const isOver = (): boolean => intent.modRevision === null && !this.#filed.has(intent.id);
+    const compare = {
+      key,
+      // the store looks the same before a filed intent, and after its abandoned entry has gone
+      get modRevision() {
+        return isOver() ? NO_REVISION : intent.modRevision;
+      },
+    };
     return {
-      compares: [{ key, modRevision: intent.modRevision }],
+      compares: [compare],
       writes: [{ op: 'put', key, value }],
     };
   }

@@ -41,7 +41,7 @@ describe.each([
 
   test('is not opened for a connected key store', () => {
     expect(() => connector.resume(describeStore(scope), SECRET)).toThrow(
-      refused('VaultUnavailable'),
+      refused('KMSInvalidStateException'),
     );
   });
 });

@@ -175,12 +175,12 @@ test('a repair copies one key at a time to an HSM in service', async () => {
 
 test('a key that a full store could not abandon is abandoned by the next repair', async () => {
   const { cluster, store } = fixture;
-  const earlier = listObjectFiles();
   const key = await cluster.vault.createKey(SYMMETRIC, { requestId: 'key', deadline: soon() });
   const commit = vi.spyOn(store, 'commit').mockRejectedValueOnce(new Error('the disk is full'));
   key.abandon();
   await expect.poll(() => commit.mock.settledResults[0]?.type).toBe('rejected');
   expect(cluster.ledger.get(key.id)?.state).toBe('intent');
   expect(await cluster.check(true)).toMatchObject({ intents: 0, clean: true });
-  expect(listObjectFiles()).toEqual(earlier);
+  expect(cluster.ledger.get(key.id)).toBeUndefined();
+  for (const member of cluster.members) await expectUnusable(member, [key.id]);
 });

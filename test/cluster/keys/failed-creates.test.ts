@@ -111,8 +111,8 @@ describe("the cluster's own key is not created", () => {
 
   test('if its commit fails', async () => {
     const { members, replicator } = fixture.cluster;
-    // the key's intent is not in this store
     await using store = new MemoryStore();
+    vi.spyOn(store, 'commit').mockRejectedValue(new KeyspanError('StoreConflict'));
     expect(await refusedWith(makeClusterKey({ members, replicator, store }, 'P-256'))).toBe(
       'StoreConflict',
     );

@@ -154,7 +154,9 @@ test('a replacement says what is in its way, and can be called off', MANY_STEPS,
 
   await step("restore's advice deletes the new cluster", async () => {
     const command = findCommand(repeated.output, 'CLUSTER=');
-    const printed = await rehearsal.shell(`NEW_PASSWORD_OF_ADMIN=changed-since ${command}`);
+    const printed = await rehearsal.shell(
+      `DELETE_CLUSTER=${restored} NEW_PASSWORD_OF_ADMIN=changed-since ${command}`,
+    );
     expect(printed).toContain(`${restored} is deleted`);
     expect(await rehearsal.findWorkingCluster()).toBe(CLUSTER);
   });

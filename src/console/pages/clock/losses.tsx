@@ -58,10 +58,10 @@ const Postponed = ({ losses }: { losses: ClockEffects['postponed'] }) =>
 
 export const LossesAhead = ({ effects: { destroyed, postponed } }: { effects: ClockEffects }) => (
   <>
+    <p>To keep a key, cancel its deletion first. To keep a backup, use the button on its page.</p>
     {destroyed && <p>This destroys the following, and a reset does not bring them back:</p>}
     {destroyed && <LossList losses={destroyed} />}
     <Postponed losses={postponed} />
-    <p>To keep a key, cancel its deletion first. To keep a backup, use the button on its page.</p>
   </>
 );
 
