@@ -3,7 +3,7 @@ import { wipe } from '../core/bytes.js';
 import { isWildcardAddress, listOwnAddresses } from '../core/network/server.js';
 import type { Secrets } from '../cluster/records/secrets.js';
 import { certifyServer, privateKeyPem } from '../cluster/trust/certificates.js';
-import type { ServerIdentity } from '../aws/endpoint/listener.js';
+import type { ServerIdentity } from '../aws/endpoint/connections/listener.js';
 import type { DaemonConfig } from './config.js';
 
 export type ServerNames = Pick<DaemonConfig, 'bind' | 'names' | 'xksHostname'>;

@@ -1,6 +1,6 @@
 // A home keeps a client certificate for each access key of `--as` and of a test's own account.
 import { X509Certificate } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import type { Home } from '../core/home-paths.js';
@@ -15,6 +15,14 @@ const ACCOUNT_DRAFT = /^AKIA[A-Z2-7]{16}-[A-Za-z0-9]{6}$/;
 
 export const locateCertificateFolder = (home: Home, accessKeyId: string): string =>
   join(home.secrets, accessKeyId);
+
+/** Removes the folder of an account's root, and those of its roles and users. */
+export function removeCertificateFolders(home: Home, account: string, rootKeyId: string): void {
+  const names = tryOr(() => readdirSync(home.secrets), []).filter(
+    (name) => name === rootKeyId || name.startsWith(`AKIAKEYSPAN${account}`),
+  );
+  for (const name of names) rmSync(join(home.secrets, name), { recursive: true, force: true });
+}
 
 /**
  * Whether Keyspan wrote this entry of `secrets`. An account's access key looks like a real one, so

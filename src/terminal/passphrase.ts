@@ -1,6 +1,6 @@
 // Reads backup passphrases from a prompt, a pipe or the first line of a file.
 import { KeyspanError } from '../core/errors.js';
-import { readInputFile, readInputBytes } from '../core/text/input-file.js';
+import { readInputFile } from '../core/text/input-file.js';
 import { decodeText, InputError } from '../core/text/input-text.js';
 import { LIMITS } from '../core/limits.js';
 import { line } from '../core/text/printable-text.js';
@@ -37,7 +37,8 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
   const check = (passphrase: string): string => requireValidLength(passphrase, file);
   if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(check);
-  const bytes = file === undefined ? await readPiped(1) : readInputBytes(file, MAX_BYTES);
+  const bytes =
+    file === undefined ? await readPiped(1) : readInputFile(file, MAX_BYTES, (all) => all);
   const old = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
   const all = [...new Set([firstLine(bytes) ?? old, old])];
   const fitting = all.filter(hasValidLength);

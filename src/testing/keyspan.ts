@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { APPLICATION } from '../core/faults/application-faults.js';
 import { isUsedUp } from '../core/faults/fault-rules.js';
+import { removeCertificateFolders } from '../home/certificate-folders.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
@@ -287,7 +288,10 @@ export class Keyspan implements AsyncDisposable {
     return (await (this.#jce ??= openJceClient(this.#home))).properties;
   }
 
-  /** Creates a separate account for a test or a worker. No other account can see its keys. */
+  /**
+   * Creates a separate account for a test or a worker. No other account can see its keys. The
+   * client certificates of a test's account are deleted when the test ends.
+   */
   async account(): Promise<TestAccount> {
     const id = String(randomInt(1e11, 1e12));
     const credentials = { accessKeyId: newAccessKeyId(), secretAccessKey: newSecretAccessKey() };
@@ -296,6 +300,7 @@ export class Keyspan implements AsyncDisposable {
     await this.#test?.addAccount(id);
     const key = { caller: rootArn(id), accessKeyId: credentials.accessKeyId };
     const certificate = await readCertificateVariables(this.#home, key);
+    this.#test?.defer(async () => removeCertificateFolders(this.#home, id, key.accessKeyId));
     const env = replaceCaller(this.env, { ...credentialVariables(credentials), ...certificate });
     return this.#toAccount(id, (await findDrillKey(this.#home, id)) ?? credentials, env);
   }

@@ -21,12 +21,27 @@ function useHome() {
   return { home, run };
 }
 
-/** Runs a test that creates an account, and returns that account after the test has ended. */
+/** Creates an account outside any test, so that its certificate stays. */
 async function createAccount(home: string) {
   await using installation = await Keyspan.at(findHome(home));
-  await using own = await installation.beginTest('with an account');
-  return await own.account();
+  return await installation.account();
 }
+
+test("the private keys of a test's account go with the test, and its data stays", async () => {
+  const { home, run } = useHome();
+  await run(...UP);
+  await using installation = await Keyspan.at(findHome(home));
+  const own = await installation.beginTest('with an account');
+  const account = await own.account();
+  await own.seed({ accounts: { [account.id]: { users: [{ name: 'app' }] } } });
+  const files = [account, await account.as('app')].map(({ env }) => env['KEYSPAN_PRIVATE_KEY']!);
+  const { KeyId } = await (await own.client(account.aws.credentials)).kms.createKey();
+  expect(files.map(existsSync)).toEqual([true, true]);
+  await own.stop();
+  expect(files.map(existsSync)).toEqual([false, false]);
+  const client = await installation.client(account.aws.credentials);
+  expect(await client.kms.describeKey({ KeyId })).toMatchObject({ KeyMetadata: { KeyId } });
+});
 
 test.each([
   ['an ephemeral', ['--ephemeral'], []],

@@ -24,16 +24,33 @@ type Positioned = readonly [position: string, item: Ec2Result];
  * Returns one page of items, or all of them without MaxResults.
  * @throws KeyspanError InvalidPaginationToken
  */
-export function takePage(
+export const takePage = (
   all: readonly Positioned[],
+  params: ParamsOf<typeof PAGING>,
+): Page<Positioned> => describePage(all, params, (item) => item);
+
+/** @param describe is called only until the page is full, and returns nothing to skip an item */
+function describePage<T>(
+  all: readonly (readonly [position: string, source: T])[],
   { MaxResults, NextToken }: ParamsOf<typeof PAGING>,
+  describe: (source: T) => Ec2Result | undefined,
 ): Page<Positioned> {
   const after = NextToken === undefined ? '' : readToken(NextToken);
   if (after === undefined) throw new KeyspanError('InvalidPaginationToken', 'Invalid NextToken.');
   const rest = all.filter(([position]) => position > after).sort(([a], [b]) => (a < b ? -1 : 1));
   const size = MaxResults === undefined ? Infinity : Math.min(MaxResults, LIMITS.ec2_page_max);
-  return firstPage(rest, size, ([position]) => position);
+  const described: Positioned[] = [];
+  for (const [position, source] of rest) {
+    const item = describe(source);
+    if (item && described.push([position, item]) > size) break;
+  }
+  return firstPage(described, size, ([position]) => position);
 }
+
+const toResult = (element: string, { items, next }: Page<Positioned>): Ec2Result => ({
+  [element]: items.map(([, item]) => item),
+  nextToken: next,
+});
 
 /**
  * Builds the response for one page.
@@ -44,8 +61,7 @@ export function paginate(
   all: readonly Positioned[],
   params: ParamsOf<typeof PAGING>,
 ): Ec2Result {
-  const { items, next } = takePage(all, params);
-  return { [element]: items.map(([, item]) => item), nextToken: next };
+  return toResult(element, takePage(all, params));
 }
 
 export interface Description<K extends Kind> {
@@ -90,15 +106,12 @@ export function describeAction<K extends Kind>(kind: K, description: Description
       throw new KeyspanError('InvalidParameterCombination', message);
     }
     const resources = named.length > 0 ? [...new Set(named)] : network.list(kind);
-    const described = resources.map((one): Positioned => [
-      one.id,
-      describe(one, locate(one.id), context),
-    ]);
-    return paginate(
-      element,
-      described.filter(([, item]) => isWanted(item)),
-      params,
-    );
+    const positioned = resources.map((one) => [one.id, one] as const);
+    const page = describePage(positioned, params, (one) => {
+      const item = describe(one, locate(one.id), context);
+      return isWanted(item) ? item : undefined;
+    });
+    return toResult(element, page);
   };
   return { request: { ...COMMON, ...lists, ...description.fields }, access: {}, run };
 }

@@ -7,7 +7,8 @@ import { LIMITS } from '../../core/limits.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
 import type { HookState } from '../../protocol/aws/hooks.js';
 import type { Codec } from './codec.js';
-import { Listener, type ListenerOptions } from './listener.js';
+import { ConnectionRoom } from './connections/room.js';
+import { Listener, type ListenerOptions } from './connections/listener.js';
 import { Pipeline, type PipelineOptions } from './pipeline.js';
 import { isPublicRequest, servePublicFile, type PublicFiles } from './public-files.js';
 import { answerProbe, isBareRequest, isProbe } from './readiness.js';
@@ -44,7 +45,7 @@ export class AwsServer implements AsyncDisposable {
   readonly #options: AwsServerOptions;
   readonly #listener: Listener;
   readonly #pipeline: Pipeline;
-  readonly #lastResponses = new WeakMap<Socket, ServerResponse>();
+  readonly #room = new ConnectionRoom();
 
   constructor(options: AwsServerOptions) {
     this.#options = options;
@@ -55,8 +56,9 @@ export class AwsServer implements AsyncDisposable {
       (request, response) => askToRetry(request, response, 429, 'Rate exceeded'),
     );
     const serve = (request: IncomingMessage, response: ServerResponse): void => {
-      this.#lastResponses.set(request.socket, response);
-      serveInTurn(request, response);
+      if (this.#room.noteRequest(request.socket, response)) return serveInTurn(request, response);
+      response.shouldKeepAlive = false;
+      askToRetry(request, response, 503, 'Keyspan has too many connections that are in use.');
     };
     const server = createServer(
       {
@@ -71,8 +73,8 @@ export class AwsServer implements AsyncDisposable {
     // S3 asks for a body only after it has accepted the request
     server.on('checkContinue', serve);
     server.on('connect', (request, stream, early) => this.#connect(request, stream, early));
-    server.maxConnections = LIMITS.aws_connections_max;
-    this.#listener = new Listener({ server, identity: options.identity, log: options.log });
+    const { identity, log } = options;
+    this.#listener = new Listener({ server, identity, room: this.#room, log });
   }
 
   /** requests in progress */
@@ -115,11 +117,10 @@ export class AwsServer implements AsyncDisposable {
     // Node.js may pass a wrapper, and then still reads from the socket itself
     if (stream !== socket) return void stream.destroy();
     // the response to a pipelined request would be written into the tunnel
-    const isBusy = this.#lastResponses.get(socket)?.writableFinished === false;
-    if (!tunnel || isBusy) return void socket.destroy();
+    if (!tunnel || this.#room.isBusy(socket)) return void socket.destroy();
     socket.setTimeout(0);
     socket.unshift(early);
-    if (tunnel(url, socket)) this.#listener.release(socket);
+    if (tunnel(url, socket)) this.#room.release(socket);
   }
 
   #isPolling(head: RequestHead): boolean {

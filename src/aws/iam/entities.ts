@@ -11,7 +11,6 @@ import {
   unchanged,
   type PolicyHolder,
   type StoredGroup,
-  type StoredPolicy,
   type StoredPrincipal,
   type StoredProfile,
   type StoredRole,
@@ -127,21 +126,29 @@ export function requirePolicy({ directory }: IamParts, account: string, arn: str
   return { compares: [unchanged(policy)], writes: [putManaged(policy)] };
 }
 
-/**
- * Finds the users, groups and roles that a managed policy is attached to, and those that use it as
- * their boundary.
- */
-export function findPolicyUses(
+export interface PolicyUses {
+  readonly attachedTo: PolicyHolder[];
+  /** the users and roles that have the policy as their boundary */
+  readonly bounds: StoredPrincipal[];
+}
+
+/** Reads an account's users, roles and groups once, and returns a lookup by a policy's ARN. */
+export function indexPolicyUses(
   { directory }: IamParts,
-  { account, arn }: Pick<StoredPolicy, 'account' | 'arn'>,
-): { readonly attachedTo: PolicyHolder[]; readonly bounds: StoredPrincipal[] } {
-  const all = [...directory.users(account), ...directory.roles(account)];
-  return {
-    attachedTo: [...all, ...directory.groups(account)].filter(({ attached }) =>
-      attached.includes(arn),
-    ),
-    bounds: all.filter(({ boundary }) => boundary === arn),
+  account: string,
+): (arn: string) => PolicyUses {
+  const index = new Map<string, PolicyUses>();
+  const findUses = (arn: string): PolicyUses => {
+    const uses = index.get(arn) ?? { attachedTo: [], bounds: [] };
+    index.set(arn, uses);
+    return uses;
   };
+  const principals = [...directory.users(account), ...directory.roles(account)];
+  for (const holder of [...principals, ...directory.groups(account)]) {
+    for (const arn of holder.attached) findUses(arn).attachedTo.push(holder);
+  }
+  for (const one of principals) if (one.boundary) findUses(one.boundary).bounds.push(one);
+  return findUses;
 }
 
 /** The instance profiles that contain a given role. */

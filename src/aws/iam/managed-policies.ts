@@ -28,7 +28,8 @@ import {
   requirePolicyArn,
   describeTags,
   toDate,
-  findPolicyUses,
+  indexPolicyUses,
+  type PolicyUses,
   getPolicyPath,
   withoutTags,
   type IamActions,
@@ -98,7 +99,7 @@ export const MANAGED_ACTIONS: IamActions = {
         return part([absent(put)], put);
       });
       const tags = Tags.length > 0 ? { Tags: describeTags(record.tags) } : {};
-      return { Policy: { ...describePolicy(parts, record), ...tags } };
+      return { Policy: { ...describePolicy(record, { attachedTo: [], bounds: [] }), ...tags } };
     },
   }),
   GetPolicy: action({
@@ -112,7 +113,7 @@ export const MANAGED_ACTIONS: IamActions = {
     run: async (parts, params, caller) => {
       await parts.directory.change(() => {
         const policy = requireManagedPolicy(parts, params, caller);
-        const { attachedTo, bounds } = findPolicyUses(parts, policy);
+        const { attachedTo, bounds } = indexPolicyUses(parts, policy.account)(policy.arn);
         if (attachedTo.length > 0 || bounds.length > 0) {
           throw deleteConflict('Cannot delete a policy attached to entities.');
         }
@@ -141,17 +142,18 @@ export const MANAGED_ACTIONS: IamActions = {
       const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
       const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
       const all = Scope === 'Local' ? own : [...own, ...listAwsManagedPolicies()];
+      const findUses = indexPolicyUses(parts, account);
       const wanted = all
         .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
-        .filter(
-          (arn) => !OnlyAttached || findPolicyUses(parts, { account, arn }).attachedTo.length > 0,
-        );
+        .filter((arn) => !OnlyAttached || findUses(arn).attachedTo.length > 0);
       // an account's policy may have the same name as an AWS managed one
       const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
       const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
       const described = items.map((arn) => {
         const policy = parts.directory.managed(arn);
-        return policy ? describePolicy(parts, policy) : describeAwsManaged(parts, arn, account);
+        return policy
+          ? describePolicy(policy, findUses(arn))
+          : describeAwsManaged(arn, findUses(arn));
       });
       return { Policies: described, ...fields };
     },
@@ -250,7 +252,7 @@ export const MANAGED_ACTIONS: IamActions = {
       const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
       const { account } = caller.principal;
       readPolicy(parts, params, caller);
-      const { attachedTo, bounds } = findPolicyUses(parts, { account, arn });
+      const { attachedTo, bounds } = indexPolicyUses(parts, account)(arn);
       const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
       const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
       const wanted = [...new Set([...holders, ...bounded])]
@@ -307,7 +309,7 @@ function requireVersion({ versions }: Pick<ManagedRecord, 'versions'>, id: strin
 }
 
 /** Builds the API's Policy object (IAM API, Policy). */
-function describePolicy(parts: IamParts, policy: ManagedRecord): QueryResult {
+function describePolicy(policy: ManagedRecord, uses: PolicyUses): QueryResult {
   const arn = iamArn('policy', policy);
   return {
     PolicyName: policy.name,
@@ -315,17 +317,17 @@ function describePolicy(parts: IamParts, policy: ManagedRecord): QueryResult {
     Arn: arn,
     Path: policy.path,
     DefaultVersionId: defaultVersion(policy).id,
-    ...countUses(parts, { account: policy.account, arn }),
+    ...countUses(uses),
     IsAttachable: true,
     CreateDate: toDate(policy.createdAt),
     UpdateDate: toDate(policy.updatedAt),
   };
 }
 
-function countUses(parts: IamParts, of: Pick<StoredPolicy, 'account' | 'arn'>): QueryResult {
-  const { attachedTo, bounds } = findPolicyUses(parts, of);
-  return { AttachmentCount: attachedTo.length, PermissionsBoundaryUsageCount: bounds.length };
-}
+const countUses = ({ attachedTo, bounds }: PolicyUses): QueryResult => ({
+  AttachmentCount: attachedTo.length,
+  PermissionsBoundaryUsageCount: bounds.length,
+});
 
 const describeVersion = ({ id, isDefault, createdAt }: Version): QueryResult => ({
   VersionId: id,
@@ -337,13 +339,13 @@ const describeVersion = ({ id, isDefault, createdAt }: Version): QueryResult => 
  * Describes an AWS managed policy. Only its ARN and document are real, and the attachment counts
  * are for the caller's account.
  */
-const describeAwsManaged = (parts: IamParts, arn: string, account: string): QueryResult => ({
+const describeAwsManaged = (arn: string, uses: PolicyUses): QueryResult => ({
   PolicyName: lastPart(arn),
   PolicyId: 'ANPAAAAAAAAAAAAAAAAAA',
   Arn: arn,
   Path: getPolicyPath(arn),
   DefaultVersionId: 'v1',
-  ...countUses(parts, { account, arn }),
+  ...countUses(uses),
   IsAttachable: true,
   CreateDate: toDate(0),
   UpdateDate: toDate(0),
@@ -357,14 +359,13 @@ function checkManagedPolicy(parts: IamParts, request: RuledRequest, text: string
 }
 
 function getPolicy(parts: IamParts, arn: string, caller: AwsCaller): QueryResult {
-  if (awsManagedPolicy(arn) !== undefined) {
-    return { Policy: describeAwsManaged(parts, arn, caller.principal.account) };
-  }
+  const uses = indexPolicyUses(parts, caller.principal.account)(arn);
+  if (awsManagedPolicy(arn) !== undefined) return { Policy: describeAwsManaged(arn, uses) };
   const policy = requireManagedPolicy(parts, { PolicyArn: arn }, caller);
   const { description: Description, tags } = policy;
   return {
     Policy: {
-      ...describePolicy(parts, policy),
+      ...describePolicy(policy, uses),
       Description,
       ...(tags.length > 0 && { Tags: describeTags(tags) }),
     },

@@ -82,7 +82,7 @@ export async function review(options: ReviewOptions): Promise<number> {
   return result.passed ? EXIT.ok : EXIT.failed;
 }
 
-interface Evidence extends Pick<ReviewPlan, 'files' | 'cluster' | 'problems'> {
+interface Evidence extends Pick<ReviewPlan, 'files' | 'cluster'> {
   /** the installation that the files are from; absent if they are from a folder */
   readonly home?: string;
 }
@@ -95,7 +95,7 @@ async function gather(
   if (target !== undefined && (!isClusterId(target) || (existsSync(target) && !save))) {
     if (save !== undefined)
       refuse(line`--save needs a cluster, and ${target} is not the id of one.`);
-    return { ...readFolder(target), cluster: chosen };
+    return { files: readFolder(target), cluster: chosen };
   }
   const named = findNamedCluster({ id: target, cluster: chosen });
   const home = findHome(given);

@@ -15,28 +15,31 @@ const listNames = (folder: string): string[] =>
     .filter((name) => !name.startsWith('.'))
     .sort();
 
-export function readFolder(folder: string): { files: EvidenceFile[]; problems: string[] } {
+/** Each file is read when its text is asked for, so that only what the review uses is kept. */
+export function readFolder(folder: string): EvidenceFile[] {
   const names = listNames(folder);
   if (names.length > LIMITS.review_files_max) {
     const message = line`${folder} has more than ${String(LIMITS.review_files_max)} files.`;
     throw new KeyspanError('KeyspanUsage', message);
   }
-  const [files, problems]: [EvidenceFile[], string[]] = [[], []];
-  for (const name of names) {
-    const path = join(folder, name);
-    try {
-      const status = statSync(path);
-      if (!status.isFile()) throw new InputError('it is not a regular file');
-      const bytes = readInputBytes(path, LIMITS.review_file_max_bytes);
-      files.push({ name, text: normalizeLineEnds(decodeText(bytes)), atMs: status.mtimeMs });
-    } catch (error) {
-      const why =
-        error instanceof InputError ? error.message : toFileError(error, path, 'read')?.reason;
-      if (why === undefined) throw error;
-      problems.push(`${name} was not used: ${why}.`);
-    }
+  return names.map((name) => ({
+    name,
+    atMs: tryOr(() => statSync(join(folder, name)).mtimeMs, 0),
+    get text() {
+      return readText(join(folder, name));
+    },
+  }));
+}
+
+/** @throws InputError */
+function readText(path: string): string {
+  try {
+    if (!statSync(path).isFile()) throw new InputError('it is not a regular file');
+    return normalizeLineEnds(decodeText(readInputBytes(path, LIMITS.review_file_max_bytes)));
+  } catch (error) {
+    const reason = toFileError(error, path, 'read')?.reason;
+    throw reason === undefined ? error : new InputError(reason);
   }
-  return { files, problems };
 }
 
 /** How the review's own reports begin, in JSON and for JUnit. An empty file has nothing to lose. */
@@ -44,10 +47,8 @@ const OWN_REPORT = /^\s*(?:\{\s*"version": *1,\s*"cluster"|<\?xml|<testsuite|$)/
 
 /** The paths in a folder that no report may overwrite, which are all but earlier reports. */
 export function listInputs(folder: string): string[] {
-  const files = tryOr(() => readFolder(folder).files, []);
-  const reports = files.filter(({ text }) => OWN_REPORT.test(text)).map(({ name }) => name);
-  const names = tryOr(() => listNames(folder), []).filter((name) => !reports.includes(name));
-  return names.map((name) => join(folder, name));
+  const paths = tryOr(() => listNames(folder), []).map((name) => join(folder, name));
+  return paths.filter((path) => !tryOr(() => OWN_REPORT.test(readText(path)), false));
 }
 
 /** The files get the installation's time, so that a review of the folder has the same result. */

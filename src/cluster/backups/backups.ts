@@ -5,6 +5,7 @@ import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { toFileError } from '../../core/text/input-file.js';
 import { isEphemeral, type Home } from '../../core/home-paths.js';
@@ -418,6 +419,9 @@ const refused = (message: string, cause?: unknown): KeyspanError =>
  * @throws KeyspanError KeyspanBackupRefused with the reason
  */
 async function readExported(path: string): Promise<Buffer> {
+  const max = LIMITS.backup_file_max_bytes;
+  const found = await stat(path).catch(() => undefined);
+  if (found && found.size > max) throw refused(`The file ${path} has more than ${max} bytes`);
   try {
     return await readBackupFile(path);
   } catch (error) {

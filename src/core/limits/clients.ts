@@ -77,6 +77,9 @@ export const CLIENT_LIMITS = {
   cli_history_max_lines: 500,
   /** nesting of lists and objects in users' JSON and YAML */
   input_nesting_max: 64,
+  /** YAML with its aliases written out. Each value counts 16 characters more than it has */
+  yaml_expanded_max_chars: 64_000_000,
+  yaml_without_thread_max_chars: 65_536,
   token_file_max_bytes: 1 << 20,
   pem_file_max_bytes: 16_384,
   /** a key with its chain of certificates, for `keyspan token import` */

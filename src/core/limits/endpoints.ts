@@ -42,6 +42,8 @@ export const ENDPOINT_LIMITS = {
   cluster_certificate_renewal_ms: 365 * 86_400_000,
   // AWS endpoint
   aws_connections_max: 512,
+  /** further connections, which last only until their first request has been refused */
+  aws_surplus_connections_max: 256,
   aws_header_max_bytes: 16_384,
   aws_inflight_max: 256,
   /** requests started in one turn of the event loop */

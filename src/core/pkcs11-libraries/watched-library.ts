@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
+import { readChunks } from '../text/input-file.js';
 import { findModuleLibrary } from './module-profile.js';
 import { locateSoftHsm, type SoftHsmFiles } from './softhsm-library.js';
 import { isTruncated } from '../files/truncated-library.js';
@@ -16,11 +17,17 @@ export interface WatchedLibrary extends SoftHsmFiles {
 const hasOwnNames = (bytes: Buffer): boolean =>
   ['KEYSPAN_PKCS11_SOCKET', 'KEYSPAN_SOFTHSM_SOCKET'].some((name) => bytes.includes(name));
 
+function isElf(path: string): boolean {
+  const [start] = readChunks(path);
+  return start?.toString('latin1', 0, 4) === '\x7fELF';
+}
+
 export const isOwnModule = (path: string): boolean =>
   tryOr(
     () =>
       statSync(path).isFile() &&
       !locateSoftHsm(path).isInstalled &&
+      isElf(path) &&
       hasOwnNames(readFileSync(path)),
     false,
   );
@@ -37,9 +44,10 @@ export function examineLibrary(path: string = findModuleLibrary()): WatchedLibra
   if (!found.isFile()) refuse('it is not a file');
   const files = locateSoftHsm(path);
   const file = files.isInstalled ? files.real : files.path;
-  const bytes = tryOr(() => readFileSync(file), undefined) ?? refuse('it cannot be read');
-  if (bytes.toString('latin1', 0, 4) !== '\x7fELF') refuse('it is not a shared library for Linux');
+  const isLibrary = tryOr(() => isElf(file), undefined) ?? refuse('it cannot be read');
+  if (!isLibrary) refuse('it is not a shared library for Linux');
   if (isTruncated(file)) refuse('it is truncated');
+  const bytes = readFileSync(file);
   if (!bytes.includes('C_GetFunctionList\0')) refuse('it has no function C_GetFunctionList');
   if (hasOwnNames(bytes))
     refuse("it is Keyspan's own module, whose calls are seen without --module");

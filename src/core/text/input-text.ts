@@ -101,6 +101,8 @@ export function decodeUtf8(bytes: Uint8Array, firstLine = 1): string {
 export const normalizeLineEnds = (text: string): string =>
   text.includes('\n') ? text : text.replaceAll('\r', '\n');
 
+export const NO_BREAK_SPACE = 'a no-break space, where YAML needs a plain one';
+
 /** Formats an offset as a 1-based line and column. */
 export function positionIn(text: string, at: number): string {
   const before = text.slice(0, at).split('\n');

@@ -43,17 +43,17 @@ const UNPAGED: readonly OutputName[] = [
 
 export class Evidence {
   /** the files and items that could not be used, and the lists that are incomplete */
-  readonly problems: string[];
+  readonly problems: string[] = [];
   readonly #pages = new Map<OutputName, Page[]>();
   readonly #incomplete = new Set<OutputName>();
   readonly #dismissed = new Set<UnreadItem>();
   readonly #doubts = new Set<OutputName>();
 
-  constructor(files: readonly EvidenceFile[], problems: readonly string[] = []) {
-    this.problems = [...problems];
+  constructor(files: readonly EvidenceFile[]) {
     for (const file of files) {
       try {
-        for (const text of splitPages(file)) this.#add(readPage({ ...file, text }));
+        const { name, atMs } = file;
+        for (const text of splitPages(file)) this.#add(readPage({ name, atMs, text }));
       } catch (error) {
         if (!(error instanceof InputError)) throw error;
         this.problems.push(`${file.name} was not used: ${error.message}.`);

@@ -32,11 +32,10 @@ export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
 const NEEDED = ['clusters', 'backups', 'users', 'quorums'] as const;
 
 export interface ReviewPlan {
+  /** reading a file's text may throw an InputError */
   readonly files: readonly EvidenceFile[];
   /** needed if the files describe several */
   readonly cluster?: string | undefined;
-  /** the files that could not be read */
-  readonly problems?: readonly string[] | undefined;
   /** the time by which ages are judged; by default that of the files */
   readonly atMs?: number | undefined;
   readonly nowMs: number;
@@ -131,7 +130,7 @@ function findTime(evidence: Evidence, { atMs, nowMs }: ReviewPlan): number {
 /** @throws KeyspanError KeyspanUsage if the files do not describe exactly one cluster */
 export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   const { production = false, strict = false, certificates = {}, accepted } = plan;
-  const evidence = new Evidence(plan.files, plan.problems);
+  const evidence = new Evidence(plan.files);
   const atMs = findTime(evidence, plan);
   const given = { evidence, cluster: evidence.chooseCluster(plan.cluster), atMs, certificates };
   requireFittingCertificates(given);

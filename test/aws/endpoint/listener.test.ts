@@ -11,7 +11,8 @@ import {
   makeAuthority,
   privateKeyPem,
 } from '../../../src/cluster/trust/certificates.js';
-import { Listener } from '../../../src/aws/endpoint/listener.js';
+import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
+import { Listener } from '../../../src/aws/endpoint/connections/listener.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const operator = makeAuthority('Operator');
@@ -34,6 +35,7 @@ async function scene(
       asked.push(1);
       return identity;
     },
+    room: new ConnectionRoom(),
     log: silentLog(),
   });
   onTestFinished(() => listener[Symbol.asyncDispose]());

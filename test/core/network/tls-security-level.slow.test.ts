@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { Listener } from '../../../src/aws/endpoint/listener.js';
+import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
+import { Listener } from '../../../src/aws/endpoint/connections/listener.js';
 import { XksServer } from '../../../src/aws/xks-proxy/server.js';
 import { openEniSocket } from '../../../src/client/connection/eni-socket.js';
 import { downloadTrustAnchor } from '../../../src/client/remote/public-files.js';
@@ -54,7 +55,12 @@ test('the XKS proxy and its client accept RSA-1024', async () => {
 
 test("the AWS endpoint and the library's downloads accept RSA-1024", async () => {
   const server = createServer((_request, response) => response.end('anchor'));
-  await using listener = new Listener({ server, identity: async () => identity, log });
+  await using listener = new Listener({
+    server,
+    room: new ConnectionRoom(),
+    identity: async () => identity,
+    log,
+  });
   const port = await listener.listen({ port: 0, address: HOST });
   const tunnel = `http://${HOST}:${port}`;
   expect(await downloadTrustAnchor({ tunnel, ca }, 'cluster')).toBe('anchor');

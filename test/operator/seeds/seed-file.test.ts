@@ -320,7 +320,8 @@ describe('errors name the location and the problem', () => {
   test.each<[string, string]>([
     [`keys:\n  - material: "${HEX}\n`, 'line 3, column 1: it is neither JSON nor YAML'],
     [`{"keys": [{"material": "${HEX}" "id": 1}]}`, 'line 1, column '],
-    [`keys: [*${HEX}]`, 'too many YAML aliases, or an undefined one'],
+    [`keys: [*${HEX}]`, 'line 1, column 8: no earlier anchor has the name of this alias'],
+    [`keys:\n  - &${HEX} [*${HEX}]`, 'this alias is inside its own anchor'],
     [`keys: [{ id: ${ID}, material: "${HEX}x" }]`, 'keys[0].material: must be 32 bytes'],
     [`keys: [{ id: "${HEX}" }]`, 'keys[0].id: must be a UUID'],
     [`keys: [{ id: ${ID}, enabled: "${HEX}" }]`, 'keys[0].enabled: must be true or false'],
@@ -343,7 +344,7 @@ describe('errors name the location and the problem', () => {
       return `a${at + 1}: &a${at + 1} [${names}]`;
     });
     const text = ['a0: &a0 [x]', ...levels].join('\n');
-    expect(await refusal(text)).toBe('too many YAML aliases, or an undefined one');
+    expect(await refusal(text)).toMatch(/^line 8, .*aliases written out, it exceeds/);
   });
 });
 

@@ -1,16 +1,17 @@
 import type { Server as HttpServer } from 'node:http';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
-import { KeyspanError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
-import type { Logger } from '../../core/logs/log.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { pinSecurityLevel } from '../../../core/network/tls-security-level.js';
+import type { Logger } from '../../../core/logs/log.js';
 import {
   closeHttp,
   describeListenFailure,
   isWildcardAddress,
   listen,
-} from '../../core/network/server.js';
+} from '../../../core/network/server.js';
+import type { ConnectionRoom } from './room.js';
 
 /** A TLS key and certificate in PEM. */
 export interface ServerIdentity {
@@ -22,6 +23,7 @@ export interface ListenerOptions {
   readonly server: HttpServer;
   /** called on the first HTTPS connection, because creating an identity is slow */
   readonly identity: () => Promise<ServerIdentity>;
+  readonly room: ConnectionRoom;
   readonly log: Logger;
 }
 
@@ -84,8 +86,7 @@ export class Listener implements AsyncDisposable {
   }
 
   #create(): Server {
-    const server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
-    return Object.assign(server, { maxConnections: this.#options.server.maxConnections });
+    return createServer({ noDelay: true }, (socket) => this.#accept(socket));
   }
 
   async #open(first: Server, port: number): Promise<number> {
@@ -109,15 +110,6 @@ export class Listener implements AsyncDisposable {
     this.#serveHttp(socket);
   }
 
-  /** Stops counting a connection toward the limit, because another server has taken it over. */
-  release(socket: Socket): void {
-    const servers = this.#servers.get(socket.localPort ?? 0) ?? [];
-    for (const server of servers) server.maxConnections += 1;
-    socket.once('close', () => {
-      for (const server of servers) server.maxConnections -= 1;
-    });
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     const { server } = this.#options;
     const added = [...this.#servers.values()]
@@ -137,6 +129,7 @@ export class Listener implements AsyncDisposable {
     this.#others.add(socket);
     socket.once('close', () => this.#others.delete(socket));
     socket.once('error', end);
+    this.#options.room.admit(socket);
     socket.setTimeout(LIMITS.handshake_timeout_ms, end);
     socket.once('data', (chunk: Buffer) => {
       socket.off('timeout', end).setTimeout(0);
