@@ -31,6 +31,8 @@ const isNative = (id) => /^(@koromix\/.+|bufferutil|utf-8-validate)$/.test(id);
 /** The library leaves the package's dependencies outside, so that applications can share them. */
 const isDependency = (id) => id in manifest.dependencies;
 const ALIASES = {
+  // as a module, it can be left out of a bundle that does not call it
+  'fastest-levenshtein': 'fastest-levenshtein/esm/mod.js',
   // this package's main file is UMD, whose imports a bundler cannot follow
   'jsonc-parser': 'jsonc-parser/lib/esm/main.js',
   // koffi has an install script, which pnpm refuses to run, but needs only its prebuilt binary

@@ -1,7 +1,6 @@
-// Schemas for everything that is sent between processes or kept on a token or in the store. This is
-// a small library of our own, because loading a third-party one would take longer than loading
-// everything else, at every start of the daemon and of each HSM. It also reads a store with
-// thousands of keys in half the time.
+// Schemas for everything that is sent between processes or kept on a token or in the store. They
+// validate twice as fast as those of `valibot`, which loads as quickly. That matters for every
+// message, and for a store with thousands of keys.
 import { parseBase64 } from '../core/bytes.js';
 
 /**

@@ -1,3 +1,4 @@
+import { groupBy } from '../../core/text/group-by.js';
 import { createHash, randomBytes } from 'node:crypto';
 import { noteChosenId } from '../../core/ids.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
@@ -110,7 +111,7 @@ export class Network implements Scope {
     value: string,
   ): readonly Resource<K>[] {
     const name = `${kind} ${field}`;
-    const index = this.#indexes.get(name) ?? groupBy(this.list(kind), field);
+    const index = this.#indexes.get(name) ?? groupBy(this.list(kind), (one): unknown => one[field]);
     this.#indexes.set(name, index);
     return (index.get(value) ?? []) as Resource<K>[];
   }
@@ -141,16 +142,6 @@ export class Network implements Scope {
     }
     return { compares, writes };
   }
-}
-
-function groupBy<T>(items: readonly T[], field: keyof T): Map<unknown, T[]> {
-  const groups = new Map<unknown, T[]>();
-  for (const item of items) {
-    const group = groups.get(item[field]);
-    if (group) group.push(item);
-    else groups.set(item[field], [item]);
-  }
-  return groups;
 }
 
 /**

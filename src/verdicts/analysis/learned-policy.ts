@@ -1,4 +1,5 @@
 // Builds an IAM policy from the permissions that a command has used. Pure.
+import { groupBy } from '../../core/text/group-by.js';
 import type { PolicyCondition } from '../../protocol/aws/policy-explanation.js';
 import type { PermissionUse } from '../../protocol/keyspan/role-actions.js';
 import { ResourceNames, type ResourceName } from './resource-names.js';
@@ -33,14 +34,8 @@ export function nameUses(
 }
 
 /** Groups items whose keys have the same JSON. The order does not depend on that of the items. */
-export function groupBy<T>(items: readonly T[], toKey: (item: T) => unknown): Group<T>[] {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) {
-    const key = JSON.stringify(toKey(item));
-    const group = groups.get(key);
-    if (group) group.push(item);
-    else groups.set(key, [item]);
-  }
+export function groupByJson<T>(items: readonly T[], toKey: (item: T) => unknown): Group<T>[] {
+  const groups = groupBy(items, (item) => JSON.stringify(toKey(item)));
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group);
 }
 
@@ -49,18 +44,20 @@ export const listActions = (uses: readonly { readonly action: string }[]): strin
 
 export function buildPolicy(uses: readonly NamedUse[]): LearnedPolicy {
   const needed = uses.filter(({ isOptional }) => !isOptional);
-  const all = groupBy(needed, (use) => [
+  const all = groupByJson(needed, (use) => [
     use.action,
     use.Resource,
     use.Condition,
     use.condition,
   ]).map(toPermission);
   const permissions = removeCovered(all);
-  const byResource = groupBy(permissions, (one) => [one.Resource, one.Condition]).map((group) => ({
-    ...group[0],
-    Action: listActions(group),
-  }));
-  const Statement = groupBy(byResource, (one) => [one.Action, one.Condition]).map((group) => {
+  const byResource = groupByJson(permissions, (one) => [one.Resource, one.Condition]).map(
+    (group) => ({
+      ...group[0],
+      Action: listActions(group),
+    }),
+  );
+  const Statement = groupByJson(byResource, (one) => [one.Action, one.Condition]).map((group) => {
     const [{ Action, Resource: only, Condition }] = group;
     const Resource = group.length === 1 ? only : group.map((one) => one.Resource);
     return { Effect: 'Allow', Action, Resource, Condition } as const;

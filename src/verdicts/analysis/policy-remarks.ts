@@ -6,7 +6,7 @@ import { UNSTORABLE } from '../../protocol/aws/policy-explanation.js';
 import type { ActionCounts } from '../../protocol/keyspan/role-actions.js';
 import {
   buildPolicy,
-  groupBy,
+  groupByJson,
   listActions,
   type LearnedPolicy,
   type NamedUse,
@@ -22,7 +22,7 @@ const nameResource = ({ alias, Resource }: NamedUse): string => alias ?? Resourc
 
 export function formatCounts(counts: ActionCounts, uses: Uses): string[] {
   const width = Math.max(0, ...Object.values(counts).map((count) => String(count).length));
-  const rows = groupBy(uses, ({ action }) => action).flatMap((group) => {
+  const rows = groupByJson(uses, ({ action }) => action).flatMap((group) => {
     const [{ action }] = group;
     const count = counts[action];
     const marks = [
@@ -43,7 +43,7 @@ export function listKeyStatements(uses: Uses, principal: string): string[] {
   const onKeys = uses.filter(
     (use) => use.key && !use.key.isNew && !isManaged(use) && use.action !== 'kms:RetireGrant',
   );
-  return groupBy(onKeys, (use) => [use.Resource, use.Condition]).flatMap((group) => {
+  return groupByJson(onKeys, (use) => [use.Resource, use.Condition]).flatMap((group) => {
     const [first] = group;
     const owner = parseArn(first.resource)?.account;
     const name = printable(nameResource(first));
@@ -64,7 +64,7 @@ export function listKeyStatements(uses: Uses, principal: string): string[] {
 
 /** The policies of the roles that the command has assumed, and of other users that it acted as. */
 export const listOtherPolicies = (uses: Uses): string[] =>
-  groupBy(
+  groupByJson(
     uses.filter(({ source }) => source !== 'resource'),
     ({ holder }) => holder,
   ).flatMap((group) =>

@@ -5,7 +5,7 @@ import { EXIT, table } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { formatTried, formatUntried } from './places/coverage-text.js';
-import { groupBy } from './places/group-by.js';
+import { groupBy } from '../../core/text/group-by.js';
 import { formatDetails, formatOutput } from './row-finding.js';
 import { formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';

@@ -5,7 +5,12 @@ import type { HeldPermission } from '../../protocol/keyspan/role-actions.js';
 import { EXIT, note, printResult } from '../../terminal/output.js';
 import { formatRemark, listRemarks } from '../analysis/record-text.js';
 import { examineDenials, RESTRICTED } from './expected-denials.js';
-import { buildPolicy, groupBy, nameUses, type LearnedPolicy } from '../analysis/learned-policy.js';
+import {
+  buildPolicy,
+  groupByJson,
+  nameUses,
+  type LearnedPolicy,
+} from '../analysis/learned-policy.js';
 import type { RecordedRun, RecordedRuns } from './recorded-runs.js';
 import {
   formatCounts,
@@ -47,7 +52,7 @@ export async function compareWithRole(
   const added = absent.filter(({ isUncertain }) => !isUncertain);
   const lacking = added.filter(({ unmetCondition }) => unmetCondition === undefined);
   const policy = buildPolicy(lacking);
-  const unmet = groupBy(
+  const unmet = groupByJson(
     added.filter((use) => use.unmetCondition),
     (use) => [use.action, use.Resource],
   );

@@ -1,6 +1,6 @@
 // Treats many sites of one kind, such as a loop over 500 keys, as a few. Pure.
 import { LIMITS } from '../../../core/limits.js';
-import { groupBy } from './group-by.js';
+import { groupBy } from '../../../core/text/group-by.js';
 import type { KnownSite } from './sites.js';
 
 /** Many sites, of which a few count as places. */

@@ -7,7 +7,7 @@ import {
 } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { chooseDuration, chooseNth, FAILURES, type Normal } from '../failures.js';
 import type { DrillPlan } from '../plan.js';
-import { groupBy } from './group-by.js';
+import { groupBy } from '../../../core/text/group-by.js';
 import { GroupedSites, type SiteGroup } from './grouping.js';
 import { SiteNames } from './site-names.js';
 import { countStartUpCalls, listSites, type KnownSite } from './sites.js';

@@ -3,7 +3,7 @@ import { printable } from '../../../core/text/printable-text.js';
 import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js';
 import type { Site } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { nameOwnCall } from '../call-names.js';
-import { groupBy } from './group-by.js';
+import { groupBy } from '../../../core/text/group-by.js';
 
 /** A key whose alias or label differs from run to run is known by its number. */
 export type KeyNaming = 'by name' | 'by number';
