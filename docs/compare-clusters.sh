@@ -8,16 +8,7 @@
 #
 # The exit code is 0 for yes, 1 for no, and 2 after an error. The script changes nothing in AWS, and writes key-trials.json here.
 # It needs Linux, jq, the AWS CLI, a cloudhsm-cli that is configured for the clusters, and the folder runbook beside it.
-#
-# Export PASSWORD_OF_NAME for an admin and for each crypto-user, with the name in capitals. If a user has another password in the
-# new cluster, also export NEW_PASSWORD_OF_NAME. The first wrong password stops the script. It never logs in as kmsuser.
-#
-# Any state that the script does not know to be sound means no. Name what is intended in ACCEPT, separated by spaces: KMS keys' ids or
-# ARNs, users' names, keys' references and HSMs' ids. Accepting a KMS key waives its trial, but never missing material. Accepting a
-# user does not accept that user's keys. A name that matches nothing is an error.
-#
-# With --before-move, GIVE_UP_KEYS names the KMS keys that may move without their material. They stop working. If you name OLD, the
-# script also lists what differs from that cluster. It logs in there only as the ADMIN whom you name.
+# The manual also explains PASSWORD_OF_NAME and ACCEPT. Any state that the script does not know to be sound means no.
 case ${BASH_VERSION:-0.0} in
   [0-3].* | 4.[0-3].*) echo "compare-clusters.sh needs bash 4.4 or newer, but runs under ${BASH_VERSION:-another shell}." >&2 && exit 2 ;;
 esac
@@ -105,6 +96,7 @@ EXCEPTION=''
 COULD_ACCEPT=''
 LOSS=''
 # A review must not take the result of an earlier run for that of this one.
+[[ ! -s key-trials.json ]] || grep -q '"Keys"' key-trials.json || fail 'This script writes key-trials.json. Move yours away.'
 [[ $QUESTION == move ]] || rm -f key-trials.json
 
 read_accepted

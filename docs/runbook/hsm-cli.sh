@@ -100,15 +100,16 @@ edit_json() {
 # new_key FILE BITS [OPTION…]: never replaces a key
 new_key() {
   [[ ! -f $1 ]] || return 0
-  (umask 077 && openssl genrsa "${@:3}" -out "$1.part" "$2")
-  mv "$1.part" "$1"
+  (umask 077 && openssl genrsa "${@:3}" -out "$1.$$.part" "$2")
+  mv "$1.$$.part" "$1"
 }
 # An admin who has brought NAME.pub keeps the private key, and signs with it elsewhere.
 register_approval_key() {
   local token signature file=$WORK/registration.json
   [[ -f $1.pub ]] || new_key "$1.key" 2048
   [[ -f $1.key || -t 0 ]] || fail "Run the stage at a terminal, because $1 must sign with the private half of $1.pub."
-  if [[ -f $1.key ]]; then openssl pkey -in "$1.key" -pubout; else openssl pkey -pubin -in "$1.pub"; fi > "$WORK/public.pem"
+  if [[ -f $1.pub ]]; then openssl pkey -pubin -in "$1.pub"; else openssl pkey -in "$1.key" -pubout; fi > "$WORK/public.pem"
+  [[ ! -f $1.key || $(openssl pkey -in "$1.key" -pubout) == "$(< "$WORK/public.pem")" ]] || fail "$1.key is not the key of $1.pub. Remove one of them."
   log_in_to_cluster "$1"
   ask "quorum token-sign generate --service registration --token $file"
   for token in $(jq -r '.tokens[].unsigned' "$file"); do

@@ -29,8 +29,8 @@ strip_file_schemes() {
 need_file() { [[ -f ${!1:-} ]] || fail "The stage $STAGE needs $1: $2.${!1:+ There is no file ${!1}.}" "${@:3}"; }
 # remember FILE TEXT: an interruption leaves either the whole text or none
 remember() {
-  printf '%s\n' "$2" > "$1.part"
-  mv "$1.part" "$1"
+  printf '%s\n' "$2" > "$1.$$.part"
+  mv "$1.$$.part" "$1"
 }
 # claim FILE: call it before you overwrite a file
 claim() {
@@ -99,6 +99,4 @@ password() {
   printf '%s\n' "${!variable}"
 }
 # password_option PASSWORD: for a line of an interactive session, where the list of processes does not show it
-password_option() {
-  if needs_quoting "$1"; then echo "--password='${1//\'/\'\\\'\'}'"; else echo "--password $1"; fi
-}
+password_option() { if needs_quoting "$1"; then echo "--password='${1//\'/\'\\\'\'}'"; else echo "--password $1"; fi; }

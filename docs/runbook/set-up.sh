@@ -4,8 +4,8 @@
 new_certificate() {
   printf '%s\n' "$3" subjectKeyIdentifier=hash authorityKeyIdentifier=keyid > "$WORK/extensions"
   openssl x509 -req -days "$2" -extfile "$WORK/extensions" -set_serial "0x$(openssl rand -hex 16)" -passin env:CA_PASSPHRASE \
-    -out "$1.part" "${@:4}" 2> "$WORK/errors" || fail "$(cat "$WORK/errors")" "Could not sign $1. Check CA_PASSPHRASE."
-  mv "$1.part" "$1"
+    -out "$1.$$.part" "${@:4}" 2> "$WORK/errors" || fail "$(cat "$WORK/errors")" "Could not sign $1. Check CA_PASSPHRASE."
+  mv "$1.$$.part" "$1"
 }
 # new_authority NAME DAYS PATH_LENGTH SIGNER_OPTION…
 new_authority() {
@@ -21,6 +21,7 @@ stage_ca() {
     # A cluster's certificate cannot be renewed, so both CAs must outlive it.
     new_authority root-ca 9131 1 -signkey root-ca.key
     new_authority issuing-ca 7305 0 -CA root-ca.crt -CAkey root-ca.key
+    openssl verify -no-CApath -CAfile root-ca.crt issuing-ca.crt > /dev/null || fail 'issuing-ca.crt is not from root-ca.crt. Use an empty folder.'
     remember customerCA.crt "$(cat issuing-ca.crt root-ca.crt)"
   fi
   echo 'The trust anchor is customerCA.crt. Keep the keys of its CAs offline.'
@@ -61,16 +62,24 @@ check_lifetime() {
     fail "$2 expires within 90 days, and a cluster's certificate cannot be renewed." "${@:3}" \
       'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
 }
+# Goes down from the root, so that the first certificate to fail is the one at fault.
 check_authorities() {
-  local file name
-  awk -v to="$WORK/authority-" '/BEGIN CERTIFICATE/ { count++ } count { print > (to count) }' "$CLUSTER_CA"
-  [[ -e $WORK/authority-1 ]] || fail "$CLUSTER_CA has no certificate in PEM."
-  for file in "$WORK"/authority-*; do
+  local at file name text
+  ! grep -q 'PRIVATE KEY' "$CLUSTER_CA" || fail "$CLUSTER_CA has a private key, which would be sent to AWS. Keep only the certificates in it."
+  at=$(awk -v to="$WORK/authority-" '/BEGIN CERTIFICATE/ { count++ } count { print > (to count) } END { print count + 0 }' "$CLUSTER_CA")
+  ((at >= 1 && at <= 4)) || fail "$CLUSTER_CA must have one to four certificates in PEM."
+  for (( ; at > 0; at--)); do
+    file=$WORK/authority-$at
+    [[ -e $WORK/authority-$((at + 1)) ]] || cp "$file" "$WORK/above"
     name="In $CLUSTER_CA, the certificate with $(openssl x509 -in "$file" -noout -subject)"
-    openssl verify -no-CApath -CAfile "$CLUSTER_CA" "$file" > "$WORK/errors" 2>&1 ||
-      fail "$(< "$WORK/errors")" "$name is not valid. The file must have the whole chain, with its self-signed root."
-    [[ $(openssl x509 -in "$file" -noout -purpose) == *'SSL server CA : Yes'* ]] || fail "$name may not sign a server's certificate."
+    text=$(openssl x509 -in "$file" -noout -text -purpose)
+    openssl verify -no-CApath -auth_level 2 -CAfile "$WORK/above" "$file" > "$WORK/errors" 2>&1 ||
+      fail "$(< "$WORK/errors")" "$name is not valid. Each needs a strong key, and its issuer after it, up to the self-signed root."
+    [[ ! $text =~ Signature\ Algorithm:\ [a-z-]*(sha1|SHA1|md5) ]] || fail "$name is signed with SHA-1 or MD5."
+    [[ $text == *'SSL server CA : Yes'* ]] || fail "$name may not sign a server's certificate."
+    [[ ! $text =~ pathlen:([0-9]+) ]] || ((BASH_REMATCH[1] >= at - 1)) || fail "$name has a path length that forbids the CAs before it."
     check_lifetime "$file" "$name" 'Use a CA that lasts, and repeat the stage.'
+    cat "$file" >> "$WORK/above"
   done
 }
 check_chain_length() {
@@ -91,8 +100,8 @@ sign_cluster() {
     need_secret CA_PASSPHRASE
     new_certificate "$CLUSTER.crt" 3652 basicConstraints=CA:FALSE -CA issuing-ca.crt -CAkey issuing-ca.key < "$CLUSTER.csr"
   fi
-  if ! has_requested_key "$CLUSTER.crt" || ! openssl verify -no-CApath -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null; then
-    fail "$CLUSTER.crt must have the key of $CLUSTER.csr, and must lead to $CLUSTER_CA. Replace it, and repeat the stage."
+  if ! has_requested_key "$CLUSTER.crt" || ! openssl verify -no-CApath -purpose sslserver -CAfile "$CLUSTER_CA" "$CLUSTER.crt" > /dev/null; then
+    fail "$CLUSTER.crt must have the key of $CLUSTER.csr, suit a TLS server, and lead to $CLUSTER_CA. Replace it, and repeat the stage."
   fi
 }
 initialize() {
@@ -201,6 +210,7 @@ stage_store() {
   fi
   [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]] || fail "The key store $STORE_NAME exists, but does not use $CLUSTER."
   STORE=$(store_field .CustomKeyStoreId)
+  grep -qs ^cks- store-id || claim store-id
   remember store-id "$STORE"
   connect_store
 }
@@ -223,6 +233,7 @@ ensure_kms_key() {
     return 0
   fi
   # The search describes every key of the account, so it runs only after an interruption.
+  if [[ -s creating-$1 ]]; then claim "creating-$1"; fi
   if [[ -f creating-$1 ]]; then id=$(find_kms_key "$description"); fi
   touch "creating-$1"
   [[ -n $id ]] || id=$(query KeyMetadata.KeyId kms create-key --origin AWS_CLOUDHSM --custom-key-store-id "$STORE" --description "$description")

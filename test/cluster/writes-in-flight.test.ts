@@ -221,5 +221,7 @@ describe.each(Object.entries(WRITES))('%s', (_, prepareWrite) => {
     const commit = vi.fn(async () => undefined);
     await cluster.gate.whileClosed(refusal, { prepare: readContents, commit });
     expect(commit).toHaveBeenCalledOnce();
+    // the store could not abandon the attempt either
+    await cluster.repair();
   });
 });

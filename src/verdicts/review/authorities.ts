@@ -54,8 +54,12 @@ export function requireFittingCertificates({ cluster, certificates }: Case): voi
   }
   if (trustAnchor === undefined) return;
   const [signed, ...attached] = parseCertificates(cluster.Certificates?.ClusterCertificate);
+  if (!signed) {
+    const message = 'The cluster has no certificate yet. Give --trust-anchor when it has one.';
+    throw new KeyspanError('KeyspanUsage', message);
+  }
   const available = [...parseCertificates(trustAnchor), ...attached];
-  if (signed && !buildChain(signed, available).looseEnd) return;
+  if (!buildChain(signed, available).looseEnd) return;
   const message = "--trust-anchor must have all CAs from the cluster's certificate to its root.";
   throw new KeyspanError('KeyspanUsage', message);
 }

@@ -5,6 +5,7 @@ import {
   listChainFaults,
   type ChainRole,
 } from '../../core/cryptography/server-chain.js';
+import { readExtensions } from '../../core/x509.js';
 import { findAuthorities } from './authorities.js';
 import { parseCertificates, type Case } from './case.js';
 import { buildChain } from './chain.js';
@@ -63,6 +64,19 @@ function* judgeExtensions(given: Case): Iterable<Issue> {
   }
 }
 
+const NAME_CONSTRAINTS = '551d1e';
+
+function nameUnchecked(given: Case): string | undefined {
+  const { chain = [], hasRoot } = findChain(given) ?? {};
+  if (given.cluster.State === 'INITIALIZED' && hasRoot === false) {
+    return "The extensions of the cluster's root CA were not checked. Name it with --trust-anchor.";
+  }
+  const extensions = chain.flatMap((certificate) => readExtensions(certificate) ?? []);
+  return extensions.some(({ name }) => name === NAME_CONSTRAINTS)
+    ? "A CA's Name Constraints were not checked. Test the chain with `openssl verify`."
+    : undefined;
+}
+
 export const EXTENSION_RULE: ReviewRule = {
   kind: 'advice',
   hasFaults: true,
@@ -78,8 +92,5 @@ export const EXTENSION_RULE: ReviewRule = {
   source: `inferred from the test with \`openssl verify\` in the ${guide('initialize-cluster')}`,
   exempt: unlessHsms,
   judge: judgeExtensions,
-  caveat: (given) =>
-    given.cluster.State === 'INITIALIZED' && findChain(given)?.hasRoot === false
-      ? "The extensions of the cluster's root CA were not checked. Name it with --trust-anchor."
-      : undefined,
+  caveat: nameUnchecked,
 };

@@ -13,9 +13,17 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
 
   await step('an unfit CA is named before an HSM is billed', async () => {
     await rehearsal.shell(`openssl req -x509 -newkey rsa:2048 -nodes -keyout short.key -days 30 \
-      -subj /CN=short -out short.crt`);
+      -subj /CN=short -out short.crt
+      cat root-ca.crt issuing-ca.crt > reversed.crt; cat customerCA.crt offline.key > secret.crt
+      new='openssl req -x509 -nodes -keyout unused.key -days 900'
+      $new -newkey rsa:1024 -subj /CN=weak -out weak.crt
+      $new -newkey rsa:2048 -sha1 -subj /CN=old -out old.crt`);
     for (const [CLUSTER_CA, text] of [
       ['issuing-ca.crt', /issuing-ca is not valid.*self-signed root/],
+      ['reversed.crt', /issuing-ca is not valid/],
+      ['secret.crt', /has a private key/],
+      ['weak.crt', /weak is not valid/],
+      ['old.crt', /old is signed with SHA-1/],
       ['short.crt', /short expires within 90 days/],
     ] as const) {
       const { code, output, requests } = await rehearsal.runStages('cluster', { CLUSTER_CA });
@@ -25,7 +33,7 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
   });
 
   await step('a long chain stops it only if a key store is to follow', async () => {
-    await rehearsal.shell('cat customerCA.crt customerCA.crt > long.crt');
+    await rehearsal.shell('(cat customerCA.crt; printf "%3000s") > long.crt');
     for (const [stages, variables, text] of [
       ['cluster store', {}, 'set ALLOW_LONG_CHAIN=yes'],
       ['cluster', { STORE_NAME: 'shop' }, 'set ALLOW_LONG_CHAIN=yes'],
@@ -41,6 +49,11 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
     'issuing-ca.key',
     'offline.key -passin env:CA_PASSPHRASE',
   );
+  await step('a certificate for clients only is refused', async () => {
+    await rehearsal.shell(`echo extendedKeyUsage=clientAuth > client; ${signing} -extfile client`);
+    expect(await rehearsal.runStages('cluster')).toMatchObject(saying(2, 'suit a TLS server'));
+  });
+
   await step('a certificate must last for 90 days', async () => {
     const error = 'CloudHsmInvalidRequestException';
     await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 2 });

@@ -104,7 +104,10 @@ export class ClusterFixture implements AsyncDisposable {
   async makeKey(): Promise<HsmKeyId> {
     const call = { requestId: 'a-key', deadline: deadlineIn(LIMITS.request_timeout_ms) };
     const prepared = await this.cluster.vault.createKey(SYMMETRIC, call);
-    await this.store.commit(prepared.part);
+    await this.store.commit(prepared.part).catch((error: unknown) => {
+      prepared.abandon();
+      throw error;
+    });
     prepared.committed();
     return prepared.id;
   }

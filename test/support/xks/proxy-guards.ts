@@ -33,6 +33,7 @@ export async function isSigned(is: Is, request: IncomingMessage, body: string): 
   if (-ageMs > limitMs && !is('accepts future signatures')) return false;
   const own = CREDENTIALS.filter(([id]) => id === accessKeyId);
   const isKnown = own.length > 0;
+  const fallback = is('signs with "undefined" for an unknown id') ? [['', 'undefined']] : [];
   const mayTryAll = isKnown ? is('tries all secrets') : is('ignores the access key id');
   if (isKnown && is('accepts any signature')) return true;
   if (is('remembers signatures') && accepted.has(authorization)) return true;
@@ -49,7 +50,7 @@ export async function isSigned(is: Is, request: IncomingMessage, body: string): 
       ? [{ path: path.replace(/v1\/.*/, 'v1/keys/another/encrypt'), body }]
       : []),
   ];
-  for (const [, secretAccessKey] of mayTryAll ? CREDENTIALS : own) {
+  for (const [, secretAccessKey] of mayTryAll ? CREDENTIALS : isKnown ? own : fallback) {
     for (const message of messages) {
       const signed = await signedHeaders(
         { method: request.method ?? '', headers, ...message },

@@ -66,7 +66,7 @@ const FAULTS: Readonly<Record<string, readonly string[]>> = {
     ...['health', 'metadata', 'encrypt', 'decrypt'].map((one) => `does not authenticate ${one}`),
   ],
   'wrong-secret': ['accepts any signature'],
-  'unknown-access-key': ['ignores the access key id'],
+  'unknown-access-key': ['ignores the access key id', 'signs with "undefined" for an unknown id'],
   'whole-signature': ['compares the start of a signature'],
   'other-body': ['does not sign the body', 'trusts the hash header'],
   'reused-signature': ['remembers signatures'],

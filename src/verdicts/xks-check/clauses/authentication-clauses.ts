@@ -39,6 +39,8 @@ export const WRONG_SECRET: Deviation = {
   description: "signed with a made-up secret instead of the credential's",
 };
 const UNKNOWN_ID = 'KEYSPANXKSCHECKUNKNOWN';
+/** What languages make of a secret that was not found. */
+const MISSING_SECRETS = ['', 'undefined', 'null', 'None'];
 
 const refuseOnAllRoutes = (proxy: Probe, deviation: Deviation): Promise<void> =>
   checkRoutes(proxy, ALL_ROUTES, (operation, request) =>
@@ -179,14 +181,22 @@ export const AUTHENTICATION_CLAUSES: readonly Clause[] = [
       await refuseVariations(proxy, ['AuthenticationFailedException'], ALL_ROUTES, WRONG_SECRET);
     },
   },
-  unauthenticated(
-    'unknown-access-key',
-    'the right secret with an unknown access key id',
-    ({ plan }) => ({
-      access: { accessKeyId: UNKNOWN_ID },
-      description: `the access key id, from ${plan.access.accessKeyId} to ${UNKNOWN_ID}`,
-    }),
-  ),
+  {
+    id: 'unknown-access-key',
+    rule: 'the right secret with an unknown access key id is refused on every route',
+    needs: ['connection'],
+    check: async (proxy) => {
+      const { accessKeyId } = proxy.plan.access;
+      const description = `the access key id, from ${accessKeyId} to ${UNKNOWN_ID}`;
+      await refuseOnAllRoutes(proxy, { access: { accessKeyId: UNKNOWN_ID }, description });
+      await checkEach(MISSING_SECRETS, (secret) =>
+        refuseOnAllRoutes(proxy, {
+          access: { accessKeyId: UNKNOWN_ID, secretAccessKey: Buffer.from(secret) },
+          description: `${description}, and the secret to "${secret}", as a failed lookup gives it`,
+        }),
+      );
+    },
+  },
   {
     id: 'whole-signature',
     rule: 'a signature that is empty, cut short, or wrong in one digit is refused on every route',

@@ -1,9 +1,10 @@
 // Requests that are broken in a way that those of KMS never are. A gateway or a web framework may
 // refuse them before the proxy's own code runs, so any error will do.
 import type { HttpRequest } from '../../../protocol/xks/https-connection.js';
+import { buildKeyMetadata } from '../../../protocol/xks/kms-requests.js';
 import { WRONG_SECRET } from './authentication-clauses.js';
 import type { Clause } from '../clause.js';
-import { ALL_ROUTES, buildRequest, checkRoutes } from '../kms-calls.js';
+import { ALL_ROUTES, buildRequest, checkRoutes, describeCaller } from '../kms-calls.js';
 import { checkEach, requireThat, Untested } from '../outcomes.js';
 import type { Answer } from '../probe.js';
 
@@ -83,7 +84,7 @@ export const MALFORMED_CLAUSES: readonly Clause[] = [
   {
     id: 'malformed-body',
     rule: 'a body that is not a JSON object is refused, and the proxy still answers afterwards',
-    needs: ['health'],
+    needs: ['health', 'key-metadata'],
     check: (proxy) =>
       checkEach(Object.entries(BODIES), ([description, body]) =>
         checkRoutes(proxy, ALL_ROUTES, async (operation, request) => {
@@ -92,6 +93,8 @@ export const MALFORMED_CLAUSES: readonly Clause[] = [
           // a proxy need not read the body to report its health
           if (operation !== 'GetHealthStatus') requireAnyError(answer, '400 ValidationException');
           await proxy.succeed('GetHealthStatus', buildRequest(proxy, 'GetHealthStatus'));
+          const metadata = buildKeyMetadata(describeCaller(proxy.plan, 'CreateKey'));
+          await proxy.succeed('GetKeyMetadata', metadata);
         }),
       ),
   },
