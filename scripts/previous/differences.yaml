@@ -169,3 +169,11 @@
     the command runs'
   failure: unknown option
   upgrading: These names are gone
+- file: test/manual/runbook/runbook.slow.test.ts
+  test: the runbook and its second day pass the check and the review, as printed
+  failure: 'Rules: 23 passed'
+  upgrading: has one more rule
+- file: test/examples/xks-proxy.slow.test.ts
+  test: the tutorial runs as printed
+  failure: 58 clauses passed
+  upgrading: has two more clauses
