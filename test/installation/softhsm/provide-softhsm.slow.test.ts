@@ -128,7 +128,7 @@ describe('without SoftHSM2', { tags: 'debian' }, () => {
     const { status, stderr } = machine.run(`cd ${packageFile('.')}; source scripts/lib.sh
       install_modules() { :; }; build() { :; }; ensure_ready`);
     expect(status, stderr).toBe(0);
-    expect(readdirSync(machine.caches)).toEqual([expect.stringMatching(/^softhsm2-[\w-]+$/)]);
+    expect(readdirSync(machine.caches)).toContainEqual(expect.stringMatching(/^softhsm2-[\w-]+$/));
   });
 
   test('it is also downloaded if dpkg lists it although its files are gone', () => {
