@@ -67,8 +67,9 @@ describe('a running installation', () => {
     expect(variables).toContain(endpoints.pkcs11);
     const link = join(folder, 'link');
     symlinkSync(home, link);
-    const down = await run(['down', '--delete', '--yes', '--home', link], elsewhere);
+    const down = await run(['down', '--home', link], elsewhere);
     expect(down.stdout.toString()).toMatch(/^Stopped/);
+    await run(['down', '--delete', '--yes'], elsewhere);
     expect(findHome(home).root).toBe(home);
     expect(existsSync(join(home, 'secrets'))).toBe(false);
   });
