@@ -53,8 +53,14 @@ test('no button of any page acts twice', MANY_STEPS, async () => {
       if (seen.has(name)) continue;
       seen.add(name);
       await button.click({ trial: true });
+      const element = await button.elementHandle();
       await clickTwice(button, pressed % 2 === 0);
       await sleep(150);
+      // a question may have to ask the daemon first
+      await page.waitForFunction(
+        (one) => !one?.isConnected || one.hasAttribute('data-looks-usable'),
+        element,
+      );
       const dialog = page.locator('dialog');
       const isAsking = await dialog.isVisible();
       expect(isAsking ? sent : [], `${name} on ${view}, before the answer`).toEqual([]);
