@@ -22,7 +22,7 @@ export const WITHOUT_CONFLICT = [
     `Version Status Credentials ClusterCertificates CertificateList StartSettings AuditHead
     RecordRead OwnRecordRead TestRefusals AwsRefusals MachineAudit ClusterEndpoints PendingWork
     BackupShow CiphertextLocate PrincipalShow ClusterEvidence ClusterReview XksCredentialList
-    TokenDefault Pkcs11Refusals ClockShow SnapshotList SecretCompare`,
+    TokenDefault Pkcs11Refusals SnapshotList SecretCompare`,
     'only reports the state',
   ),
   exempt('operator', 'BackupExport HomeCopy', 'writes only to the path that its caller has chosen'),
