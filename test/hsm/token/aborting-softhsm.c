@@ -28,9 +28,9 @@ static void *find(const char *name) {
   return dlsym(library, name);
 }
 
-#define FORWARD(name)                                                         \
+#define FORWARD(name) \
   word name(word a, word b, word c, word d, word e, word f, word g, word h) { \
-    return ((function)find(#name))(a, b, c, d, e, f, g, h);                   \
+    return ((function)find(#name))(a, b, c, d, e, f, g, h); \
   }
 OTHER_FUNCTIONS
 
