@@ -1,7 +1,7 @@
 // Asks Linux about the client's end of a TCP connection from this machine.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, createServer, type AddressInfo } from 'node:net';
+import { connect, createServer, isIP, type AddressInfo } from 'node:net';
 import { endianness } from 'node:os';
 import { deadlineIn, within } from '../core/deadline.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
@@ -10,7 +10,7 @@ import { ownUserId } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { listen } from '../core/network/server.js';
 import { loadKoffiBinary } from '../core/packaging/optional-package.js';
-import { readAddressBytes } from './policies/ip-range.js';
+import { parseIpAddress, unmapAddress } from '../core/text/addresses.js';
 
 export interface ClientEnd {
   readonly inode: number;
@@ -103,8 +103,7 @@ async function tryOwnConnection(): Promise<boolean> {
 }
 
 function readAddress(text = '', port = 0): Address | undefined {
-  const bytes = readAddressBytes(text);
-  return bytes && { bytes, port };
+  return isIP(text) ? { bytes: parseIpAddress(unmapAddress(text)), port } : undefined;
 }
 
 /** It misses a socket that is bound to an interface, as one with a link-local address is. */

@@ -24,6 +24,15 @@ export function removeCertificateFolders(home: Home, account: string, rootKeyId:
   for (const name of names) rmSync(join(home.secrets, name), { recursive: true, force: true });
 }
 
+/** Removes the folder of a role or a user. If that fails, its key is of no use any more anyway. */
+export function removeRoleFolder(
+  home: Home,
+  { account, id }: { account: string; id: string },
+): void {
+  const folder = locateCertificateFolder(home, `AKIAKEYSPAN${account}${id}`);
+  tryOr(() => rmSync(folder, { recursive: true, force: true }), undefined);
+}
+
 /**
  * Whether Keyspan wrote this entry of `secrets`. An account's access key looks like a real one, so
  * a user's own file could have the same name. The contents decide in that case.

@@ -1,7 +1,7 @@
 // Reads backup passphrases from a prompt, a pipe or the first line of a file.
 import { KeyspanError } from '../core/errors.js';
 import { readInputFile } from '../core/text/input-file.js';
-import { decodeText, InputError } from '../core/text/input-text.js';
+import { createDecoder, decodeText } from '../core/text/input-text.js';
 import { LIMITS } from '../core/limits.js';
 import { line } from '../core/text/printable-text.js';
 import { Terminal } from './terminal.js';
@@ -29,9 +29,9 @@ export async function newPassphrase(file: string | undefined): Promise<string> {
 }
 
 /**
- * Returns the passphrases that a file may be encrypted with, most likely first. There can be more
- * than one because Keyspan 0.1.0 kept a byte-order mark in the passphrase and replaced invalid
- * UTF-8 with replacement characters.
+ * Returns the passphrases that a file may be encrypted with, most likely first. Existing backups
+ * were encrypted with other readings too: with the byte-order mark, with replacement characters for
+ * invalid UTF-8, and as UTF-16 without a mark.
  * @throws KeyspanError KeyspanUsage, FileError
  */
 export async function knownPassphrases(file: string | undefined): Promise<readonly string[]> {
@@ -39,20 +39,15 @@ export async function knownPassphrases(file: string | undefined): Promise<readon
   if (file === undefined && isInteractive()) return (await ask('Passphrase:')).map(check);
   const bytes =
     file === undefined ? await readPiped(1) : readInputFile(file, MAX_BYTES, (all) => all);
-  const old = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
-  const all = [...new Set([firstLine(bytes) ?? old, old])];
+  const raw = bytes.toString('utf8').split(/\r?\n/, 1)[0] ?? '';
+  const all = [...new Set([splitLines(chooseDecoder(bytes).decode(bytes))[0] ?? '', raw])];
   const fitting = all.filter(hasValidLength);
   return fitting.length > 0 ? fitting : all.map(check);
 }
 
-/** The first line; undefined for an unknown encoding. */
-function firstLine(bytes: Uint8Array): string | undefined {
-  try {
-    return splitLines(decodeText(bytes))[0];
-  } catch (error) {
-    if (error instanceof InputError) return undefined;
-    throw error;
-  }
+function chooseDecoder(bytes: Uint8Array): ReturnType<typeof createDecoder> {
+  if (bytes[0] === 0) return new TextDecoder('utf-16be');
+  return bytes[1] === 0 ? new TextDecoder('utf-16le') : createDecoder(bytes, { fatal: false });
 }
 
 const splitLines = (text: string): string[] => text.split(/\r\n?|\n/);

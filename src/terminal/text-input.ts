@@ -1,62 +1,39 @@
 import { Transform, type TransformCallback } from 'node:stream';
-import { decodeUtf8, detectEncoding, InputError, utf16Decoder } from '../core/text/input-text.js';
-
-type Decode = (bytes: Buffer, isLast: boolean) => string;
-
-const MARK_MAX_BYTES = 4;
+import type { TextDecoder } from 'node:util';
+import { tryOr } from '../core/fallback.js';
+import { createDecoder, InputError, NOT_UTF8 } from '../core/text/input-text.js';
 
 /**
- * Decodes piped input as it arrives, in the same way as files. It stops at the first invalid
- * character and stores the error in `fault`.
+ * Decodes piped input as it arrives, in the same way as files. It stops at the first chunk that is
+ * not text, and stores the error in `fault`.
  */
 export class TextInput extends Transform {
   fault: InputError | undefined;
-  /** the first bytes, buffered until the encoding can be detected */
-  #first = Buffer.alloc(0);
-  #decode: Decode | undefined;
+  #decoder: TextDecoder | undefined;
+  /** held back, so that a fault cannot cut a command short and run the rest of it */
+  #unfinishedLine = '';
 
   override _transform(chunk: Buffer, _encoding: string, done: TransformCallback): void {
-    this.#take(chunk, false);
+    const decoder = (this.#decoder ??= createDecoder(chunk));
+    this.#take(() => decoder.decode(chunk, { stream: true }));
     done();
   }
 
   override _flush(done: TransformCallback): void {
-    this.#take(Buffer.alloc(0), true);
-    done();
+    this.#take(() => this.#decoder?.decode() ?? '');
+    done(null, this.fault ? undefined : this.#unfinishedLine);
   }
 
-  #take(chunk: Buffer, isLast: boolean): void {
+  #take(decode: () => string): void {
     if (this.fault) return;
-    try {
-      const text = this.#decode ? this.#decode(chunk, isLast) : this.#begin(chunk, isLast);
-      if (text !== '') this.push(text);
-    } catch (error) {
-      if (!(error instanceof InputError)) throw error;
-      this.fault = error;
+    const text = tryOr(decode, undefined);
+    if (text === undefined || text.includes('\0')) {
+      this.fault = new InputError(`it ${NOT_UTF8}`);
       this.push(null);
+      return;
     }
+    const end = text.lastIndexOf('\n') + 1;
+    if (end > 0) this.push(this.#unfinishedLine + text.slice(0, end));
+    this.#unfinishedLine = end > 0 ? text.slice(end) : this.#unfinishedLine + text;
   }
-
-  #begin(chunk: Buffer, isLast: boolean): string {
-    const bytes = Buffer.concat([this.#first, chunk]);
-    this.#first = bytes;
-    if (!isLast && bytes.length < MARK_MAX_BYTES && !bytes.includes(0x0a)) return '';
-    const { encoding, begin } = detectEncoding(bytes);
-    this.#decode = encoding === 'UTF-8' ? utf8Lines() : utf16Decoder(encoding);
-    return this.#decode(bytes.subarray(begin), isLast);
-  }
-}
-
-/** Decodes line by line, so that errors can report a line number. */
-function utf8Lines(): Decode {
-  let rest = Buffer.alloc(0);
-  let line = 1;
-  return (bytes, isLast) => {
-    const all = Buffer.concat([rest, bytes]);
-    const end = isLast ? all.length : all.lastIndexOf(0x0a) + 1;
-    rest = all.subarray(end);
-    const text = decodeUtf8(all.subarray(0, end), line);
-    line += text.split('\n').length - 1;
-    return text;
-  };
 }

@@ -1,4 +1,5 @@
 // No file ends a command or its daemon, even if both have a small heap.
+import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,9 +19,14 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'deep'), '{"a":'.repeat(200_000));
   writeFileSync(join(folder, 'phrase'), 'a passphrase that is long enough');
   writeFileSync(join(folder, 'flat'), `keys: [${'a,'.repeat(8_000_000)}]`);
+  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  writeFileSync(join(folder, 'public'), publicKey.export({ format: 'pem', type: 'spki' }));
+  writeFileSync(join(folder, 'private'), privateKey.export({ format: 'pem', type: 'pkcs8' }));
   expect((await run('up --detach --hsms 1 --port 0')).code).toBe(0);
   const backup = String((await run('backup create')).stdout).trim();
   await run(`backup export ${backup} --out @backup --passphrase-file @phrase`);
+  await run('xks credential create --out @credential');
+  await run('key create --spec ECC_NIST_P256 --alias signing');
 });
 afterAll(async () => {
   await run('down');
@@ -39,6 +45,37 @@ const COMMANDS = [
   'backup import @backup --passphrase-file FILE',
   'key create --policy FILE',
   'call CreateKey file://FILE',
+  'call Encrypt {"KeyId":"alias/a","Plaintext":"fileb://FILE"}',
+  'report --baseline FILE',
+  'report FILE',
+  'up --join FILE --store etcd://127.0.0.1:1 --home @other',
+  'token create a --pin-file FILE',
+  'token create a --so-pin-file FILE',
+  'token change-pin a --new-pin-file FILE',
+  'token import a FILE',
+  'token import a @phrase --password-file FILE',
+  'pkcs11 probe FILE',
+  'pkcs11 stdio --endpoint wss://127.0.0.1:1 --ca FILE',
+  'xks policy FILE',
+  'key import FILE',
+  'key-store create a --password-file FILE',
+  'key-store create a --xks https://127.0.0.1:1 --credential FILE',
+  'verify @phrase --key alias/signing --signature FILE',
+  'attest --public-key FILE',
+  'attest --public-key @public --root FILE',
+  'xks check https://127.0.0.1:1 --key a --credential FILE',
+  ...['ca', 'verify', 'other-credential', 'other-certificate'].map(
+    (option) => `xks check https://127.0.0.1:1 --key a --credential @credential --${option} FILE`,
+  ),
+  'xks credential create --policy FILE',
+  'policy explain --key-policy FILE --action kms:Sign --key alias/signing',
+  'cluster review --manufacturer-root FILE',
+  'cluster review --trust-anchor FILE',
+  'cluster review --trust-anchor @home/customerCA.crt --signed-cert FILE',
+  'user create a --password-file FILE',
+  'user delete a --admin-password-file FILE',
+  'user delete a --approval FILE',
+  'user sign-token FILE --key @private',
 ];
 
 test.each(COMMANDS.flatMap((command) => ['huge', 'deep'].map((file) => [command, file])))(

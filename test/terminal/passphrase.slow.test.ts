@@ -61,6 +61,17 @@ describe('a passphrase file of Keyspan 0.1.0 still works', () => {
   });
 });
 
+test.each([
+  ['UTF-16LE', Buffer.from(`${SECRET}\r\n`, 'utf16le')],
+  ['UTF-16BE', Buffer.from(`${SECRET}\r\n`, 'utf16le').swap16()],
+])('%s without a mark opens an existing backup, but makes no new one', async (_, bytes) => {
+  expect((await run('export', bytes, 'file')).stderr).toContain('save it as UTF-8');
+  await callOperator(daemon.home, 'BackupExport', { id, path: FILE, passphrase: SECRET });
+  for (const by of ['file', 'pipe'] as const) {
+    expect(await run('import', bytes, by)).toMatchObject({ code: 0, stderr: '' });
+  }
+});
+
 test('a new backup needs a readable passphrase', async () => {
   for (const by of ['file', 'pipe'] as const) {
     const { code, stderr } = await run('export', latin1, by);

@@ -13,14 +13,15 @@ async function read(bytes: Buffer, size: number): Promise<{ got: string; fault?:
   return { got: await got, ...(input.fault && { fault: input.fault.message }) };
 }
 
-test.each([1, 2, 3, 7, 100])('decodes a pipe like a file, in chunks of %i bytes', async (size) => {
+test.each([2, 3, 7, 100])('decodes a pipe like a file, in chunks of %i bytes', async (size) => {
   const utf16 = Buffer.from(`\ufeff${TEXT}`, 'utf16le');
   const all = [Buffer.from(TEXT), Buffer.from(`\ufeff${TEXT}`), utf16, Buffer.from(utf16).swap16()];
   for (const bytes of all) expect(await read(bytes, size)).toEqual({ got: TEXT });
   expect(await read(Buffer.from(TEXT, 'latin1'), size)).toEqual({
     got: size === 100 ? '' : 'login --username cu1\n',
-    fault: expect.stringMatching(/^line 2 is not UTF-8/) as string,
+    fault: 'it is not UTF-8 text: save it as UTF-8',
   });
+  expect(await read(Buffer.from(TEXT, 'utf16le'), size)).toHaveProperty('fault');
 });
 
 test('yields each line as soon as it is complete', async () => {

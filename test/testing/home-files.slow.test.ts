@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
 import { findHome } from '../../src/home/find-home.js';
 import { Keyspan } from '../../src/testing/keyspan.js';
+import { query } from '../support/aws/query-client.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -41,6 +42,19 @@ test("the private keys of a test's account go with the test, and its data stays"
   expect(files.map(existsSync)).toEqual([false, false]);
   const client = await installation.client(account.aws.credentials);
   expect(await client.kms.describeKey({ KeyId })).toMatchObject({ KeyMetadata: { KeyId } });
+});
+
+test('the private key of a user goes with the user', async () => {
+  const { home, run } = useHome();
+  await run(...UP);
+  await using installation = await Keyspan.at(findHome(home));
+  const account = await installation.account();
+  const users = [{ name: 'gone' }, { name: 'kept' }];
+  await installation.seed({ accounts: { [account.id]: { users } } });
+  const callers = [await account.as('gone'), await account.as('kept')];
+  const { endpoint, credentials } = account.aws;
+  await query(endpoint, 'iam', 'DeleteUser', { UserName: 'gone' }, credentials);
+  expect(callers.map(({ env }) => existsSync(env['KEYSPAN_PRIVATE_KEY']!))).toEqual([false, true]);
 });
 
 test.each([

@@ -2,6 +2,7 @@ import { parseArn, lastPart } from '../../core/arn.js';
 import { joinParts, type CommitPart } from '../../core/commit.js';
 import { deadlineIn, within } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import { retryOnConflict } from '../../store/change.js';
 import { Quotas } from '../../store/quotas.js';
@@ -57,6 +58,9 @@ const isOfKind = <K extends DirectoryEntry['kind']>(
 ): record is RecordOfKind<K> => record.kind === kind;
 
 const NOBODY: IamIdentity = { policies: [], tags: new Map() };
+/** An account has about ten lists and indexes. */
+const DERIVED_MAX = 256;
+
 const DENY_ALL = JSON.stringify({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Deny', Action: '*', Resource: '*' }],
@@ -71,6 +75,8 @@ export class Directory implements Identities, AsyncDisposable {
   readonly enforcement: EnforcementSettings;
   observer: PermissionObserver | undefined;
   isUnderTest = false;
+  /** told of each user or role that this daemon has deleted or renamed */
+  onNameFreed: ((holder: StoredPrincipal) => void) | undefined;
   #lastingObserver: PermissionObserver | undefined;
   #added: AddedPolicy | undefined;
   readonly #store: Store;
@@ -82,6 +88,7 @@ export class Directory implements Identities, AsyncDisposable {
   /** counts changes, to invalidate cached results */
   readonly #changes: { count: number };
   readonly #known = new WeakMap<Principal, CachedPrincipal>();
+  #derived = { generation: 0, values: new BoundedMap<unknown>(DERIVED_MAX) };
   readonly #turns = new TaskQueue({
     concurrent: 1,
     waiting: LIMITS.changes_waiting_max,
@@ -157,6 +164,19 @@ export class Directory implements Identities, AsyncDisposable {
     return { current: this[kind](account, name)?.id, former: former?.id };
   }
 
+  /**
+   * Keeps a list or an index until the next change, so that each of its pages does not build it.
+   * @throws the same error as `of`
+   */
+  derive<T extends object>(name: string, compute: () => T): T {
+    this.#cache.readRevision();
+    const generation = this.#cache.changes;
+    if (this.#derived.generation !== generation) {
+      this.#derived = { generation, values: new BoundedMap(DERIVED_MAX) };
+    }
+    return this.#derived.values.getOrCreate(name, compute) as T;
+  }
+
   hasPrincipals(account: string): boolean {
     const hasRoles = this.roles(account).some(({ linkedService }) => linkedService === undefined);
     return hasRoles || this.users(account).length > 0;
@@ -205,11 +225,11 @@ export class Directory implements Identities, AsyncDisposable {
   }
 
   /** Sorted by lower-case name. */
-  users(account: string): StoredUser[] {
+  users(account: string): readonly StoredUser[] {
     return this.#records(KEYSPACE.iamUsers(account), 'user');
   }
 
-  groups(account: string): StoredGroup[] {
+  groups(account: string): readonly StoredGroup[] {
     return this.#records(KEYSPACE.iamGroups(account), 'group');
   }
 
@@ -218,11 +238,11 @@ export class Directory implements Identities, AsyncDisposable {
     return ids.length === 0 ? [] : this.groups(account).filter(({ id }) => ids.includes(id));
   }
 
-  roles(account: string): StoredRole[] {
+  roles(account: string): readonly StoredRole[] {
     return this.#records(KEYSPACE.iamRoles(account), 'role');
   }
 
-  policies(account: string): StoredPolicy[] {
+  policies(account: string): readonly StoredPolicy[] {
     return this.#records(KEYSPACE.iamPolicies(account), 'policy');
   }
 
@@ -230,7 +250,7 @@ export class Directory implements Identities, AsyncDisposable {
     return this.#record(KEYSPACE.iamProfile(account, name), 'instance-profile');
   }
 
-  profiles(account: string): StoredProfile[] {
+  profiles(account: string): readonly StoredProfile[] {
     return this.#records(KEYSPACE.iamProfiles(account), 'instance-profile');
   }
 
@@ -271,7 +291,10 @@ export class Directory implements Identities, AsyncDisposable {
     const commit = async (): Promise<void> => {
       const turn = await this.#quotas.guard();
       const part = decide();
-      await waitFor(await this.#store.commit(joinParts(part, this.#noteFreedNames(part), turn)));
+      const freed = this.#listFreedNames(part);
+      const notes = { compares: [], writes: freed.map(putFormerHolder) };
+      await waitFor(await this.#store.commit(joinParts(part, notes, turn)));
+      for (const holder of freed) this.onNameFreed?.(holder);
     };
     await retryOnConflict(commit, async () => {
       await this.#quotas.refresh();
@@ -279,12 +302,11 @@ export class Directory implements Identities, AsyncDisposable {
     });
   }
 
-  /** Records each user or role that a commit deletes or renames, which ends its certificates. */
-  #noteFreedNames({ writes }: CommitPart): CommitPart {
-    const freed = writes.flatMap(({ op, key }) =>
+  /** Lists each user or role that a commit deletes or renames, which ends its certificates. */
+  #listFreedNames({ writes }: CommitPart): StoredPrincipal[] {
+    return writes.flatMap(({ op, key }) =>
       op === 'delete' ? (this.#record(key, 'user') ?? this.#record(key, 'role') ?? []) : [],
     );
-    return { compares: [], writes: freed.map(putFormerHolder) };
   }
 
   async #reached(revision: number): Promise<void> {
@@ -296,9 +318,11 @@ export class Directory implements Identities, AsyncDisposable {
     return record && isOfKind(record, kind) ? record : undefined;
   }
 
-  #records<K extends DirectoryEntry['kind']>(prefix: string, kind: K): RecordOfKind<K>[] {
-    const records = this.#cache.entries(prefix).map(({ value }) => value);
-    return records.filter((record) => isOfKind(record, kind));
+  #records<K extends DirectoryEntry['kind']>(prefix: string, kind: K): readonly RecordOfKind<K>[] {
+    return this.derive(prefix, () => {
+      const records = this.#cache.entries(prefix).map(({ value }) => value);
+      return records.filter((record) => isOfKind(record, kind));
+    });
   }
 
   #lookUp(principal: Principal): CachedPrincipal {

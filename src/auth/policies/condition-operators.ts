@@ -1,5 +1,5 @@
 import { equalConstantTime, parseBase64 } from '../../core/bytes.js';
-import { isInRange, readIpRange } from './ip-range.js';
+import { matchRange, parseAddressRange, unmapAddress } from '../../core/text/addresses.js';
 import {
   readTemplate,
   resolve,
@@ -79,8 +79,9 @@ const bool = templated(
 );
 const binary = typed(parseBase64, equalConstantTime);
 const ip: Reader = (value) => {
-  const range = readIpRange(value);
-  return range && ((given) => isInRange(range, given));
+  const range = parseAddressRange(unmapAddress(value));
+  // AWS's addresses have no zone
+  return range && !value.includes('%') ? matchRange(range) : undefined;
 };
 const number = (compare: (given: number, wanted: number) => boolean): Reader =>
   typed(readNumber, compare);

@@ -1,8 +1,8 @@
 // The protocols, ports and address blocks in security groups, network ACLs and routes.
-import { isIPv6 } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { invalidValue } from '../codecs/ec2-query.js';
 import { integer } from '../../protocol/aws/shapes.js';
+import { parseAddressRange } from '../../core/text/addresses.js';
 import { parseCidr } from '../../cluster/vpc/cidr.js';
 import { ALL_TRAFFIC, type Traffic } from '../../cluster/vpc/security-groups.js';
 
@@ -51,8 +51,9 @@ export const isIpv6Block = (block: string): boolean => block.includes(':');
  * AWS, and ordinary configurations do.
  */
 export function readIpv6Block(block: string, parameter: string): string {
-  const [, address = '', bits] = /^([\da-f:.]+)\/(\d{1,3})$/i.exec(block) ?? [];
-  if (isIPv6(address) && Number(bits) <= 128) return block.toLowerCase();
+  const range = parseAddressRange(block);
+  if (range?.family === 'ipv6' && range.hasPrefix && !block.includes('%'))
+    return block.toLowerCase();
   throw invalidValue(parameter, block, 'This is not a valid IPv6 CIDR block.');
 }
 

@@ -132,11 +132,16 @@ export interface PolicyUses {
   readonly bounds: StoredPrincipal[];
 }
 
-/** Reads an account's users, roles and groups once, and returns a lookup by a policy's ARN. */
+/** Returns a lookup by a policy's ARN. */
 export function indexPolicyUses(
   { directory }: IamParts,
   account: string,
 ): (arn: string) => PolicyUses {
+  const index = directory.derive(`policy uses ${account}`, () => listUses(directory, account));
+  return (arn) => index.get(arn) ?? { attachedTo: [], bounds: [] };
+}
+
+function listUses(directory: Directory, account: string): Map<string, PolicyUses> {
   const index = new Map<string, PolicyUses>();
   const findUses = (arn: string): PolicyUses => {
     const uses = index.get(arn) ?? { attachedTo: [], bounds: [] };
@@ -148,7 +153,7 @@ export function indexPolicyUses(
     for (const arn of holder.attached) findUses(arn).attachedTo.push(holder);
   }
   for (const one of principals) if (one.boundary) findUses(one.boundary).bounds.push(one);
-  return findUses;
+  return index;
 }
 
 /** The instance profiles that contain a given role. */

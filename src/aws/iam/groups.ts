@@ -140,7 +140,9 @@ function groupPage(groups: readonly StoredGroup[], params: PathPage): QueryResul
 }
 
 const listMembers = ({ directory }: IamParts, { account, id }: StoredGroup): StoredUser[] =>
-  directory.users(account).filter(({ groups }) => groups?.includes(id));
+  directory.derive(`members ${id}`, () =>
+    directory.users(account).filter(({ groups }) => groups?.includes(id)),
+  );
 
 const groupExists = (name: string): KeyspanError =>
   new KeyspanError('EntityAlreadyExists', `Group with name ${name} already exists.`);

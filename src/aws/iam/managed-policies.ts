@@ -140,15 +140,18 @@ export const MANAGED_ACTIONS: IamActions = {
     access: on.list('policy'),
     run: (parts, params, { principal: { account } }) => {
       const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
-      const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
-      const all = Scope === 'Local' ? own : [...own, ...listAwsManagedPolicies()];
-      const findUses = indexPolicyUses(parts, account);
-      const wanted = all
-        .filter((arn) => getPolicyPath(arn).startsWith(PathPrefix))
-        .filter((arn) => !OnlyAttached || findUses(arn).attachedTo.length > 0);
       // an account's policy may have the same name as an AWS managed one
       const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
-      const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
+      const all = parts.directory.derive(`${Scope} policies ${account}`, () => {
+        const own = Scope === 'AWS' ? [] : parts.directory.policies(account).map(({ arn }) => arn);
+        const aws = Scope === 'Local' ? [] : listAwsManagedPolicies();
+        return sortedByName([...own, ...aws], getSortName);
+      });
+      const findUses = indexPolicyUses(parts, account);
+      const isWanted = (arn: string): boolean =>
+        getPolicyPath(arn).startsWith(PathPrefix) &&
+        (!OnlyAttached || findUses(arn).attachedTo.length > 0);
+      const { items, fields } = getPage(all, params, getSortName, isWanted);
       const described = items.map((arn) => {
         const policy = parts.directory.managed(arn);
         return policy
@@ -252,14 +255,16 @@ export const MANAGED_ACTIONS: IamActions = {
       const { PolicyArn: arn, EntityFilter, PathPrefix = '/', PolicyUsageFilter } = params;
       const { account } = caller.principal;
       readPolicy(parts, params, caller);
-      const { attachedTo, bounds } = indexPolicyUses(parts, account)(arn);
-      const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
-      const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
-      const wanted = [...new Set([...holders, ...bounded])]
-        .filter(({ path }) => path.startsWith(PathPrefix))
-        .filter(({ kind }) => EntityFilter === undefined || EntityFilter.toLowerCase() === kind);
       const getSortName = ({ kind, name }: PolicyHolder): string => `${kind}/${name}`;
-      const { items, fields } = getPage(sortedByName(wanted, getSortName), params, getSortName);
+      const all = parts.directory.derive(`${PolicyUsageFilter} ${account} ${arn}`, () => {
+        const { attachedTo, bounds } = indexPolicyUses(parts, account)(arn);
+        const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
+        const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
+        return sortedByName([...new Set([...holders, ...bounded])], getSortName);
+      });
+      const isWanted = ({ path, kind }: PolicyHolder): boolean =>
+        path.startsWith(PathPrefix) && (EntityFilter?.toLowerCase() ?? kind) === kind;
+      const { items, fields } = getPage(all, params, getSortName, isWanted);
       const users = items.filter(({ kind }) => kind === 'user');
       const groups = items.filter(({ kind }) => kind === 'group');
       const roles = items.filter(({ kind }) => kind === 'role');

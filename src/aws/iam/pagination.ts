@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { findFirstAfter } from '../../core/text/sorted-list.js';
 import { firstPage, readToken } from '../codecs/pagination.js';
 import { describeTags } from './entities.js';
 import type { QueryResult } from './query-service.js';
@@ -21,12 +22,17 @@ export function getPage<T>(
   all: readonly T[],
   { Marker, MaxItems = DEFAULT_ITEMS }: PageParams,
   getName: (item: T) => string,
+  isWanted: (item: T) => boolean = () => true,
 ): { readonly items: readonly T[]; readonly fields: QueryResult } {
   const after = Marker === undefined ? undefined : readToken(Marker);
   if (Marker !== undefined && after === undefined) {
     throw new KeyspanError('ValidationException', 'Invalid Marker.');
   }
-  const rest = after === undefined ? all : all.filter((item) => sortKey(getName(item)) > after);
+  const rest: T[] = [];
+  let at = findFirstAfter(all, (item) => sortKey(getName(item)) > (after ?? ''));
+  for (; at < all.length && rest.length <= MaxItems; at += 1) {
+    if (isWanted(all[at] as T)) rest.push(all[at] as T);
+  }
   const { items, next } = firstPage(rest, MaxItems, (last) => sortKey(getName(last)));
   const isLast = next === undefined;
   return { items, fields: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
@@ -38,9 +44,10 @@ export const pageUnderPath = <T extends { readonly name: string; readonly path: 
   { PathPrefix = '/', ...page }: PathPage,
 ): ReturnType<typeof getPage<T>> =>
   getPage(
-    all.filter(({ path }) => path.startsWith(PathPrefix)),
+    all,
     page,
     ({ name }) => name,
+    ({ path }) => path.startsWith(PathPrefix),
   );
 
 /** Names sort case-insensitively. */

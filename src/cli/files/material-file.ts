@@ -65,11 +65,11 @@ export async function readMaterialFile(path: string): Promise<MaterialFile> {
 
 /** The usual error for a missing file would repeat such a name. */
 const looksLikeMaterial = (path: string): boolean =>
-  path.includes('-----BEGIN') || (decodeSecret(path)?.length ?? 0) >= 16;
+  path.includes('-----BEGIN') || (decodeSecret(path)?.bytes.length ?? 0) >= 16;
 
 /** @throws InputError for an encrypted key, PKCS #12, and PEM that has something else */
 function findPrivateKey(bytes: Uint8Array): KeyObject | undefined {
-  const isPem = decodeLeniently(bytes).includes('-----BEGIN');
+  const isPem = tryOr(() => decodeLeniently(bytes), '').includes('-----BEGIN');
   const isLocked = typeof tryOr(() => readBundle(bytes), undefined) === 'string';
   return isPem || isLocked ? readPrivateKey(bytes) : tryOr(() => readPrivateKey(bytes), undefined);
 }
@@ -108,7 +108,7 @@ export function readMaterial(file: MaterialFile, keySpec: KeySpec): Reading {
 
 /** Whether the file could be the bare number of a private key, which does not name its curve. */
 export const isBareNumber = ({ bytes, format = 'hex' }: MaterialFile): boolean =>
-  decodeAs(bytes, format) !== undefined && !findPrivateKey(bytes);
+  tryOr(() => decodeAs(bytes, format), undefined) !== undefined && !findPrivateKey(bytes);
 
 /**
  * Reads an elliptic-curve key as wallets store it.

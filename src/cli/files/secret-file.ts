@@ -1,10 +1,9 @@
 // Reads the bytes of a secret from a file, and says how it read them.
-import { parseBase64, parseHex } from '../../core/bytes.js';
+import { parseBase64 } from '../../core/bytes.js';
 import {
   decodeSecret,
   describeMaterial,
   hasSecretLength,
-  isHexSecret,
   secretLengths,
   type SecretKeySpec,
 } from '../../core/text/input-material.js';
@@ -31,8 +30,8 @@ export function decodeAs(file: Uint8Array, format: MaterialFormat): Uint8Array |
   if (format === 'raw') return file;
   const text = decodeLeniently(file);
   if (format === 'base64') return parseBase64(text.replaceAll(/\s/g, ''));
-  const hex = removeHexMarks(text);
-  return isHexSecret(hex) ? parseHex(hex) : undefined;
+  const secret = decodeSecret(removeHexMarks(text));
+  return secret?.encoding === 'hex' ? secret.bytes : undefined;
 }
 
 /** @throws InputError */
@@ -81,9 +80,9 @@ function detectFormat(file: Uint8Array, spec: SecretKeySpec): MaterialFormat {
     const cause = mistake ? ` (${mistake})` : '';
     throw new InputError(`it is text, but neither hex nor base64${cause}. ${adviseOnText(file)}`);
   }
-  const format = isHexSecret(text) ? 'hex' : 'base64';
+  const format = secret.encoding;
   // a mistake would have changed the length, which is fixed for AES
-  if (!mistake || (spec === 'AES_256' && hasSecretLength(secret, spec))) return format;
+  if (!mistake || (spec === 'AES_256' && hasSecretLength(secret.bytes, spec))) return format;
   const isPrefixed = format === 'base64' && decodeAs(file, 'hex');
   const advice = isPrefixed ? PREFIX_ADVICE : adviseOnMistake(format);
   throw new InputError(`${mistake}. ${advice}`);

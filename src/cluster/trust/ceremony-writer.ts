@@ -1,5 +1,5 @@
-// Writes the ceremony's documents with `@peculiar/x509`. The library takes 0.3 seconds to load, so
-// it is loaded on first use, and a start takes its certificates from src/core/x509.ts.
+// Writes the ceremony's documents with `@peculiar/x509`. The library is loaded on first use,
+// because a start takes its certificates from src/core/x509.ts.
 import { createPublicKey, subtle, type KeyObject, type webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
 import { BACKDATING_MS } from '../../core/client-certificate-format.js';

@@ -1,6 +1,5 @@
-import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
-import { parseIpAddress } from '../../core/text/ip-address.js';
+import { parseAddressRange, parseIpAddress } from '../../core/text/addresses.js';
 
 /** A block of IPv4 addresses (RFC 4632), with its addresses as numbers. */
 export interface Cidr {
@@ -21,12 +20,12 @@ export const toAddress = (number: number): string =>
  * @throws KeyspanError InvalidParameterValue
  */
 export function parseCidr(text: string, parameter = 'cidrBlock'): Cidr {
-  const [, address = '', prefix] = /^([\d.]+)\/(\d|[12]\d|3[0-2])$/.exec(text) ?? [];
-  if (!isIPv4(address)) {
+  const range = parseAddressRange(text);
+  if (range?.family !== 'ipv4' || !range.hasPrefix) {
     const value = `Value (${text}) for parameter ${parameter} is invalid.`;
     throw new KeyspanError('InvalidParameterValue', `${value} This is not a valid CIDR block.`);
   }
-  const bits = Number(prefix);
+  const { address, bits } = range;
   const size = 2 ** (32 - bits);
   const first = Math.floor(toNumber(address) / size) * size;
   return { text: `${toAddress(first)}/${bits}`, bits, first, last: first + size - 1 };

@@ -3,9 +3,10 @@
 // written from a Map and are read back as strings. AWS's protocol adds times and chunked strings.
 //
 // A peer cannot make the decoder do work out of proportion to the input: there are no shared values
-// or classes, tags are accepted only on maps and numbers, and nesting is limited. Full CBOR
-// libraries support tags that let a short message take minutes to decode, so each message had to be
-// checked first, and checking plus decoding took a quarter of a request's time.
+// or classes, tags are accepted only on maps and numbers, and nesting is limited.
+//
+// `cborg` is as safe, but a request is encoded and decoded four times each. With that library,
+// Encrypt over WebSocket reaches 30 % fewer requests a second (`scripts/bench encrypt`).
 
 /** Maximum nesting of arrays and maps; Keyspan's own messages need five levels. */
 export const DEPTH_MAX = 64;

@@ -9,7 +9,8 @@ import { asBuffer } from '../bytes.js';
 import { CURVES, ecCurveNamed } from '../cryptography/curves.js';
 import { bitString, der, splitElements, sequence, valueStart } from '../cryptography/der.js';
 import { tryOr } from '../fallback.js';
-import { decodeLeniently, parseEncodedBytes, parsePem, type PemBlock } from './input-pem.js';
+import { listEncodedBytes } from './encoded-bytes.js';
+import { decodeLeniently, parsePem, type PemBlock } from './input-pem.js';
 import { InputError } from './input-text.js';
 
 /**
@@ -211,7 +212,7 @@ function readItems(input: KeyInput, labels = /./): Item[] {
   const text = decodeLeniently(input).trim();
   if (text === '') throw new InputError('it is empty');
   // without its spaces, PEM may look like URL-safe base64
-  const decoded = text.includes('-----BEGIN ') ? undefined : parseEncodedBytes(text);
+  const decoded = text.includes('-----BEGIN ') ? undefined : listEncodedBytes(text)[0]?.bytes;
   const blocks = parsePem(decoded ? decodeLeniently(decoded) : text);
   if (blocks.length > 0) return blocks.filter(({ label }) => labels.test(label)).map(readBlock);
   if (/^(?:ssh-|ecdsa-sha2-)\S+ AAAA/.test(text)) {

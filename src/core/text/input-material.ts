@@ -1,14 +1,12 @@
 // The one reader of the material that users give for a KMS key. Its errors never quote it.
-import { parseBase64, parseHex } from '../bytes.js';
 import { deriveSpki, detectPairSpec } from '../cryptography/spki.js';
 import { LIMITS } from '../limits.js';
 import { isPairSpec, type HmacSpec, type PairSpec, type VaultKeySpec } from '../vault.js';
+import { listEncodedBytes, type EncodedBytes } from './encoded-bytes.js';
 import { describeKey, readPrivateKey, type KeyInput } from './input-keys.js';
 import { InputError } from './input-text.js';
 
 export type SecretKeySpec = HmacSpec | 'AES_256';
-
-const HEX = /^(?:[0-9a-fA-F]{2})+$/;
 
 /** How many bytes the imported material of a secret key may have. */
 export function secretLengths(spec: SecretKeySpec): { min: number; max: number } {
@@ -28,19 +26,14 @@ export function describeMaterial(spec: VaultKeySpec): string {
   return min === max ? `${min} bytes` : `${min} to ${max} bytes`;
 }
 
-export const isHexSecret = (text: string): boolean => HEX.test(text.replaceAll(/\s/g, ''));
-
 /**
  * Decodes a secret key in base64 or hex, without checking its length.
  * @param usualLength base64 can consist of hex digits too, and is preferred if it has this length
  * @returns undefined for any other text
  */
-export function decodeSecret(text: string, usualLength?: number): Uint8Array | undefined {
-  // `base64` and `xxd -p` break long lines
-  const digits = text.replaceAll(/\s/g, '');
-  const base64 = parseBase64(digits);
-  const isUsualBase64 = base64 !== undefined && base64.length === usualLength;
-  return isHexSecret(digits) && !isUsualBase64 ? parseHex(digits) : base64;
+export function decodeSecret(text: string, usualLength?: number): EncodedBytes | undefined {
+  const readings = listEncodedBytes(text).filter(({ isStandard }) => isStandard);
+  return readings.find(({ bytes }) => bytes.length === usualLength) ?? readings[0];
 }
 
 /**

@@ -1,6 +1,8 @@
 // The wrappers in which tools write binary values: PEM (RFC 7468), base64 and hex.
 import { asBuffer } from '../bytes.js';
-import { decodeText, InputError } from './input-text.js';
+import { tryOr } from '../fallback.js';
+import { listEncodedBytes, removeWhitespace } from './encoded-bytes.js';
+import { decodeText, InputError, NOT_UTF8 } from './input-text.js';
 
 export interface PemBlock {
   readonly label: string;
@@ -11,11 +13,8 @@ export interface PemBlock {
 
 const BEGIN = /-----BEGIN ([A-Z0-9 #]{1,40})-----/;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
-const BASE64_URL = /^[\w-]+={0,2}$/;
-const HEX = /^(?:0x)?([0-9a-f]+)$/i;
-
-/** Removes whitespace, including line breaks that are still escaped as in a JSON string. */
-const removeWhitespace = (text: string): string => text.replaceAll(/\s|\\[nr]/g, '');
+/** UTF-16 without its mark, or UTF-32 */
+const WIDE_TEXT = /^(?:\0\0\xfe\xff|\xff\xfe\0\0)?\0{0,3}(?:[\t\n\r -~]\0{1,3}){12}/;
 
 /**
  * Finds the PEM blocks in a string, ignoring surrounding text, indentation and line endings.
@@ -39,26 +38,16 @@ export function parsePem(text: string): PemBlock[] {
 }
 
 /**
- * Decodes hex or base64 (also URL-safe or unpadded), with any line breaks, and in the quotes that
- * the AWS CLI and jq print around it.
- * @returns undefined for any other text
+ * Decodes input that may be binary, or PEM with its owner's name in an old code page beside it.
+ * @throws InputError for text that would otherwise be taken for a key's or a signature's bytes
  */
-export function parseEncodedBytes(text: string): Buffer | undefined {
-  const digits = removeWhitespace(text).replace(/^"(.*)"$/, '$1');
-  const [, hex] = HEX.exec(digits) ?? [];
-  if (hex !== undefined && hex.length % 2 === 0) return Buffer.from(hex, 'hex');
-  const isBase64 = (BASE64.test(digits) || BASE64_URL.test(digits)) && digits.length % 4 !== 1;
-  return isBase64 ? Buffer.from(digits, 'base64') : undefined;
-}
-
-/** Decodes input that may be binary, or PEM with its owner's name in an old code page beside it. */
 export function decodeLeniently(input: string | Uint8Array): string {
   if (typeof input === 'string') return input;
-  try {
-    return decodeText(input);
-  } catch {
-    return asBuffer(input).toString('latin1');
-  }
+  const text = tryOr(() => decodeText(input), undefined);
+  if (text !== undefined) return text;
+  const binary = asBuffer(input).toString('latin1');
+  if (WIDE_TEXT.test(binary)) throw new InputError(`it ${NOT_UTF8}`);
+  return binary;
 }
 
 /**
@@ -71,5 +60,5 @@ export function readSignature(input: string | Uint8Array): Buffer {
   if (/^\s*\{\s*"\w+"\s*:/.test(text)) {
     throw new InputError('it is a JSON document; give only the signature from it');
   }
-  return parsePem(text)[0]?.der ?? parseEncodedBytes(text) ?? Buffer.from(input);
+  return parsePem(text)[0]?.der ?? listEncodedBytes(text)[0]?.bytes ?? Buffer.from(input);
 }

@@ -2,6 +2,19 @@ type Comparison = (a: string, b: string) => number;
 
 const compareCodeUnits: Comparison = (a, b) => (a < b ? -1 : Number(a > b));
 
+/** Finds by bisection the first item that passes a test which all later items pass too. */
+export function findFirstAfter<T>(items: readonly T[], isAfter: (item: T) => boolean): number {
+  let low = 0;
+  let high = items.length;
+  if (high === 0 || !isAfter(items[high - 1] as T)) return high;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isAfter(items[middle] as T)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
 /** A list that stays sorted as it changes, so that reading a page never needs a new sort. */
 export class SortedList<T> {
   readonly #items: T[];
@@ -68,16 +81,7 @@ export class SortedList<T> {
   }
 
   #firstAfter(position: string): number {
-    const isAfter = (at: number): boolean =>
-      this.#compare(this.#getPosition(this.#items[at] as T), position) > 0;
-    let low = 0;
-    let high = this.#items.length;
-    if (high === 0 || !isAfter(high - 1)) return high;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (isAfter(middle)) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    const isAfter = (item: T): boolean => this.#compare(this.#getPosition(item), position) > 0;
+    return findFirstAfter(this.#items, isAfter);
   }
 }

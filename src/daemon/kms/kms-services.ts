@@ -7,6 +7,7 @@ import type { KeyStoreConnectors } from '../../core/key-stores/connector.js';
 import type { FindService } from '../../core/key-stores/endpoint-service.js';
 import type { Vault, VaultDirectory } from '../../core/vault.js';
 import type { CompletedRequests } from '../../websocket/idempotency.js';
+import { removeRoleFolder } from '../../home/certificate-folders.js';
 import { Kms, type KmsDependencies } from '../../aws/kms/kms.js';
 import type { HsmServices } from '../clusters/startup.js';
 import type { DaemonConfig } from '../config.js';
@@ -79,6 +80,7 @@ export async function openKms(
   const callerOptions = { ...config, store, sealer, account, region, real: () => clock.real() };
   const callers = cleanup.use(await Callers.open({ ...callerOptions, deriveSecret }));
   callers.directory.observeAlways(context.permissions);
+  callers.directory.onNameFreed = (holder) => removeRoleFolder(context.config.home, holder);
   const kms: Kms = await Kms.open({
     diagnose: (call, keys) => diagnoseRequest({ kms, control, search, recovery }, call, keys),
     forward,

@@ -2,7 +2,6 @@ import {
   decodeSecret,
   describeMaterial,
   hasSecretLength,
-  isHexSecret,
   readPairMaterial,
   secretLengths,
   type SecretKeySpec,
@@ -27,16 +26,18 @@ export const materialSchema = (spec: VaultKeySpec): Schema<Uint8Array> =>
 export function findMisreading(spec: VaultKeySpec, value: unknown): string | undefined {
   if (isPairSpec(spec) || spec === 'AES_256' || typeof value !== 'string') return undefined;
   const { min } = secretLengths(spec);
-  const length = decodeSecret(value, min)?.length;
-  const format = isHexSecret(value) && length === decodeSecret(value)?.length ? 'hex' : 'base64';
-  const isShortHex = format === 'base64' && isHexSecret(value) && /\d/.test(value);
+  const reading = decodeSecret(value, min);
+  if (!reading) return undefined;
+  const { encoding: format, bytes } = reading;
+  const isAlsoHex = format === 'base64' && decodeSecret(value)?.encoding === 'hex';
+  const isShortHex = isAlsoHex && /\d/.test(value);
   const mistake = isShortHex
     ? `it looks like hex that is too short for ${spec}`
     : (findSecretMistake(value) ?? findSpacingMistake(value, { format, usualLength: min }));
   if (mistake === undefined) return undefined;
   return (
     `The material is refused, because ${mistake}. Correct it, which gives another key. ` +
-    `To keep the ${length} bytes that it gives as ${format}, ${REWRITE[format]}`
+    `To keep the ${bytes.length} bytes that it gives as ${format}, ${REWRITE[format]}`
   );
 }
 
@@ -49,7 +50,8 @@ const REWRITE = {
 const secret =
   (spec: SecretKeySpec): Schema<Uint8Array> =>
   (value) => {
-    const bytes = decodeSecret(typeof value === 'string' ? value : '', secretLengths(spec).min);
+    const text = typeof value === 'string' ? value : '';
+    const bytes = decodeSecret(text, secretLengths(spec).min)?.bytes;
     if (bytes && hasSecretLength(bytes, spec)) return bytes;
     const found = bytes?.length ?? 0;
     // YAML parses a hex string without letters as a number

@@ -1,6 +1,6 @@
 import { lookup as resolveName, type LookupAddress } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
-import { LOOPBACK } from '../../core/text/address-range.js';
+import { getFamily, LOOPBACK, parseAddressRange } from '../../core/text/addresses.js';
 import { XksFailure } from './failure.js';
 
 /** The addresses at which KMS may connect to proxies. Only loopback is allowed by default. */
@@ -9,14 +9,13 @@ export class AllowedAddresses {
   readonly #prefersIpv4: boolean;
 
   /**
-   * @param ranges addresses and CIDR blocks, as `isAddressRange` accepts them
+   * @param ranges addresses and CIDR blocks, as `parseAddressRange` accepts them
    * @param options whether a name that has an IPv4 address is reached only over IPv4, as by AWS
    */
   constructor(ranges: readonly string[] = LOOPBACK, { prefersIpv4 = false } = {}) {
     this.#prefersIpv4 = prefersIpv4;
-    for (const range of ranges) {
-      const [address = '', prefix = getFamily(address) === 'ipv6' ? 128 : 32] = range.split('/');
-      this.#list.addSubnet(address, Number(prefix), getFamily(address));
+    for (const range of ranges.flatMap((text) => parseAddressRange(text) ?? [])) {
+      this.#list.addSubnet(range.address, range.bits, range.family);
     }
   }
 
@@ -51,7 +50,6 @@ export class AllowedAddresses {
 }
 
 const getAddress = ({ address }: LookupAddress): string => address;
-const getFamily = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
 
 const refused = (host: string, addresses: readonly string[]): XksFailure =>
   new XksFailure(

@@ -1,6 +1,6 @@
 import { mapOf } from '../../protocol/schema.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
-import { isAddressRange, LOOPBACK } from '../../core/text/address-range.js';
+import { LOOPBACK, parseAddressRange } from '../../core/text/addresses.js';
 import * as types from '../setting-types.js';
 import type { Setting } from '../setting.js';
 
@@ -37,7 +37,10 @@ export const XKS_SETTINGS = {
   /** Keyspan's KMS connects only to proxies at these addresses. */
   keyStoreAddresses: {
     type: types.listOf(
-      types.matching(isAddressRange, 'an address or a block such as 10.0.0.0/8'),
+      types.matching(
+        (text) => parseAddressRange(text) !== undefined,
+        'an address or a block such as 10.0.0.0/8',
+      ),
       256,
     ),
     default: LOOPBACK,

@@ -35,10 +35,19 @@ describe.each(['SYMMETRIC_DEFAULT', 'HMAC_256'] as const)('a secret of spec %s',
     ['16 bytes in hex', HEX.slice(0, 32), 'its text encodes 16 bytes'],
     ['hex with a digit missing', HEX.slice(1), 'neither hex nor base64'],
     ['a passphrase', 'correct horse, battery & staple!', 'neither hex nor base64'],
+    ['hex in UTF-16LE without a mark', Buffer.from(HEX, 'utf16le'), 'save it as UTF-8'],
+    ['hex in UTF-16BE without a mark', Buffer.from(HEX, 'utf16le').swap16(), 'save it as UTF-8'],
+    ['hex in UTF-32', HEX.slice(32).replaceAll(/./g, '$&\0\0\0'), 'save it as UTF-8'],
+    ['URL-safe base64', `-_${SECRET.toString('base64url').slice(2)}`, 'neither hex nor base64'],
     ['a private key', PKCS8, 'it is an EC key on the curve P-256'],
   ])('is not read from %s', (_name, content, message) => {
     expect(() => decodeMaterial(toFile(content), spec)).toThrow(message);
   });
+});
+
+test('--format raw takes the bytes of text in any encoding', () => {
+  const bytes = Buffer.from(HEX, 'utf16le');
+  expect(decodeMaterial({ ...toFile(bytes), format: 'raw' }, 'HMAC_256')).toEqual(bytes);
 });
 
 test('32 bytes in hex are not taken for 48 bytes in base64', () => {

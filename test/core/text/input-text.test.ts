@@ -11,24 +11,21 @@ test.each([
   ['UTF-8 with a byte order mark', Buffer.from(mark + TEXT)],
   ['UTF-16LE with a byte order mark', little(mark + TEXT)],
   ['UTF-16BE with a byte order mark', big(mark + TEXT)],
-  ['UTF-16LE', little(TEXT)],
-  ['UTF-16BE', big(TEXT)],
 ])('decodes %s', (_, bytes) => expect(decodeText(bytes)).toBe(TEXT));
 
 test.each([
-  [
-    'a legacy code page',
-    Buffer.from(TEXT, 'latin1'),
-    /^line 1 is not UTF-8 \(it may be Windows-1252/,
-  ],
-  ['a legacy code page on line 3', Buffer.from('a\nb\nKöln\n', 'latin1'), /^line 3 is not UTF-8/],
-  ['a legacy code page on the last line', Buffer.from('a\nKö', 'latin1'), /^line 2 is not UTF-8/],
-  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 97, 0, 0, 0]), /^it is UTF-32: save it as UTF-8$/],
-  ['UTF-32 without a byte order mark', Buffer.from([97, 0, 0, 0, 98, 0, 0, 0]), /^it is UTF-32/],
-  ['a truncated character', little(`${mark}ab`).subarray(0, -1), /^it begins as UTF-16LE/],
-  ['binary data', Buffer.from([0x30, 0x82, 1, 0, 0xff]), /^it is not a text file$/],
-])('refuses %s', (_, bytes, message) => {
-  expect(() => decodeText(bytes)).toThrow(message);
+  ['a legacy code page', Buffer.from(TEXT, 'latin1'), 1],
+  ['a legacy code page on line 3', Buffer.from('a\nb\nKöln\n', 'latin1'), 3],
+  ['a legacy code page on the last line', Buffer.from('a\nKö', 'latin1'), 2],
+  ['UTF-16LE without its mark', little('keys: []\n'), 1],
+  ['UTF-16BE without its mark', big('keys: []\n'), 1],
+  ['UTF-8 to which PowerShell has appended', Buffer.from([97, 10, ...little('b\r\n')]), 2],
+  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 97, 0, 0, 0]), 1],
+  ['UTF-32 without a byte order mark', Buffer.from([97, 0, 0, 0, 98, 0, 0, 0]), 1],
+  ['a truncated character', little(`${mark}a\nb`).subarray(0, -1), 2],
+  ['binary data', Buffer.from([0x30, 0x82, 1, 0, 0xff]), 1],
+])('refuses %s', (_, bytes, line) => {
+  expect(() => decodeText(bytes)).toThrow(`line ${line} is not UTF-8 text: save it as UTF-8`);
 });
 
 test.each(['', 'a', '\n', '+/v8 as base64 has it', '\ufffd was there'])(

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseIpAddress } from '../../../src/core/text/ip-address.js';
+import { parseIpAddress } from '../../../src/core/text/addresses.js';
 
 test.each([
   ['192.0.2.1', 'c0000201'],

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { AllowedAddresses } from '../../../src/protocol/xks/allowed-addresses.js';
-import { isAddressRange } from '../../../src/core/text/address-range.js';
 
 test('only this machine is allowed unless other addresses are named', () => {
   const own = new AllowedAddresses();
@@ -14,22 +13,5 @@ test('only this machine is allowed unless other addresses are named', () => {
   }
   for (const address of ['10.2.0.1', '192.168.0.8', '127.0.0.1', '::1']) {
     expect(named.has(address), address).toBe(false);
-  }
-});
-
-test('a range is an address with an optional prefix length', () => {
-  for (const range of ['10.0.0.0/8', '127.0.0.1', '::1', 'fd00::/8']) {
-    expect(isAddressRange(range), range).toBe(true);
-  }
-  for (const range of [
-    '',
-    'localhost',
-    '10.0.0.0/33',
-    '10.0.0.0/',
-    '10/8',
-    '::/129',
-    '1.1.1.1/8/8',
-  ]) {
-    expect(isAddressRange(range), range).toBe(false);
   }
 });

@@ -183,10 +183,7 @@ test.each(['run', 'check'])('a failed %s gives each of the last reasons once', a
     ...[hex, hex, base64].map(decrypt),
   ];
   const { stderr } = await runScript(command, {}, requests.join(' || '));
-  expect(stderr.match(/this is \w+ text/g)).toEqual([
-    'this is hexadecimal text',
-    'this is base64 text',
-  ]);
+  expect(stderr.match(/this is \w+ text/g)).toEqual(['this is hex text', 'this is base64 text']);
   expect(stderr.match(/'200\d'/g)).toEqual(["'2002'", "'2003'", "'2004'"]);
   expect(stderr).toContain('There is no alias/none');
 });

@@ -142,7 +142,7 @@ type Mistake = readonly [
 const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
   Decrypt: [
     ['base64 text', (app) => app.decryptEncoded('base64'), /this is base64 text/],
-    ['hexadecimal text', (app) => app.decryptEncoded('hex'), /this is hexadecimal text/],
+    ['hex text', (app) => app.decryptEncoded('hex'), /this is hexadecimal text/],
     [
       'a word that only looks like base64',
       (app) => app.kms.decrypt({ CiphertextBlob: Buffer.from('garbage') }),
@@ -233,7 +233,7 @@ const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
     [
       'a MAC in hexadecimal',
       async (app) => app.kms.verifyMac({ ...MAC, Mac: encode(await app.generateMac(), 'hex') }),
-      /the MAC is hexadecimal text/,
+      /the MAC is hex text/,
     ],
     [
       'a message in base64',

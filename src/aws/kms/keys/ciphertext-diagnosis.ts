@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../../core/errors.js';
 import { MODULUS_BYTES } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
-import { decodeText } from '../formats/encoded-text.js';
+import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { KmsRequest } from '../requests/request.js';
 import { locateOwnKey } from './region-diagnosis.js';
@@ -99,7 +99,7 @@ function diagnoseEncoding(
   if (asBuffer(blob).toString('latin1', 0, FILE.length) === FILE) {
     return 'this is a file from `keyspan encrypt`: use `keyspan decrypt`';
   }
-  const decoded = decodeText(blob).find(({ bytes }) => isPlausible(bytes));
+  const decoded = listEncodedInBlob(blob).find(({ bytes }) => isPlausible(bytes));
   return decoded && `this is ${decoded.encoding} text: decode it first`;
 }
 

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import type { Call } from '../../../core/call.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
 import type { MacInput } from '../../../core/vault.js';
-import { decodeText } from '../formats/encoded-text.js';
+import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 import { findCause, listMessageTrials, type Trial } from './verification-trials.js';
 
 type MacCheck = MacInput & { readonly mac: Uint8Array };
@@ -22,7 +22,7 @@ export async function diagnoseMac(
     const trials = [...listMessageTrials(input), tryDigest(input)];
     return (await findCause(trials, verify, call)) ?? WHAT_TO_CHECK;
   }
-  const trials = decodeText(input.mac)
+  const trials = listEncodedInBlob(input.mac)
     .filter(({ bytes }) => bytes.length === length)
     .map(({ encoding, bytes }) => ({
       cause: `the MAC is ${encoding} text: decode it first`,

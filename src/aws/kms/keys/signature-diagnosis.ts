@@ -2,7 +2,7 @@ import { hash as computeHash } from 'node:crypto';
 import type { Call } from '../../../core/call.js';
 import { HASHES } from '../../../core/cryptography/hashes.js';
 import type { SignInput, VerifyInput } from '../../../core/vault.js';
-import { decodeText } from '../formats/encoded-text.js';
+import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 import type { StoredKey } from '../records/records.js';
 import { findSignatureLength, listOtherRsaSchemes, toRawSignature } from './signing.js';
 import { findCause, listMessageTrials, type Trial } from './verification-trials.js';
@@ -58,7 +58,7 @@ function describeFormat({ key, input, signature }: InvalidSignature): string {
 function listFormatTrials(failed: InvalidSignature): Trial<VerifyInput>[] {
   const { key, input, signature } = failed;
   const trials: Trial<VerifyInput>[] = [];
-  for (const { encoding, bytes } of decodeText(signature)) {
+  for (const { encoding, bytes } of listEncodedInBlob(signature)) {
     const decoded = readSignature({ ...failed, signature: bytes });
     const cause = `the signature is ${encoding} text: decode it first`;
     if (decoded) trials.push({ cause, input: { ...input, signature: decoded } });

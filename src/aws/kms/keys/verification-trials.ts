@@ -2,7 +2,7 @@
 // a cause is stated only if its correction has made the verification succeed.
 import type { Call } from '../../../core/call.js';
 import { isKeyspanError } from '../../../core/errors.js';
-import { decodeText } from '../formats/encoded-text.js';
+import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 
 /** A usual mistake, and the vault's input without it. */
 export interface Trial<Input> {
@@ -35,7 +35,7 @@ export function listMessageTrials<Input extends { readonly data: Uint8Array }>(
   input: Input,
 ): Trial<Input>[] {
   const { data } = input;
-  const trials = decodeText(data).map(({ encoding, bytes }): Trial<Input> => ({
+  const trials = listEncodedInBlob(data).map(({ encoding, bytes }): Trial<Input> => ({
     cause: `the message is ${encoding} text: decode it first`,
     input: { ...input, data: bytes },
   }));

@@ -29,7 +29,7 @@ test('the audit record says why a decryption failed, without values', async () =
   const context = 'wrong encryption context';
   const cases: [object, string, string][] = [
     [{ CiphertextBlob: bytes(blob.toString('base64')) }, INVALID, 'this is base64 text'],
-    [{ CiphertextBlob: bytes(blob.toString('hex')) }, INVALID, 'this is hexadecimal text'],
+    [{ CiphertextBlob: bytes(blob.toString('hex')) }, INVALID, 'this is hex text'],
     [
       { CiphertextBlob: bytes(blob.toString('base64').replaceAll(/.{76}/g, '$&\n')) },
       INVALID,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { isInRange, readIpRange } from '../../../src/auth/policies/ip-range.js';
+import { matchRange, parseAddressRange } from '../../../src/core/text/addresses.js';
 
 describe('an IP address range', () => {
   test.each<[string, string, boolean]>([
@@ -25,12 +25,20 @@ describe('an IP address range', () => {
     ['203.0.113.0/24', 'not an address', false],
     ['203.0.113.0/24', '', false],
   ])('%s contains %s: %s', (range, address, expected) => {
-    const read = readIpRange(range);
-    expect(read && isInRange(read, address)).toBe(expected);
+    const read = parseAddressRange(range);
+    expect(read && matchRange(read)(address)).toBe(expected);
   });
 
-  test.each(['', 'x', '203.0.113.0/33', '203.0.113/24', '::/129', '203.0.113.0/', '/24', 'a/b/c'])(
-    '%j is not a valid range',
-    (text) => expect(readIpRange(text)).toBeUndefined(),
-  );
+  test.each([
+    '',
+    'x',
+    '203.0.113.0/33',
+    '203.0.113/24',
+    '::/129',
+    '203.0.113.0/',
+    '/24',
+    'a/b/c',
+    '10/8',
+    '1.1.1.1/8/8',
+  ])('%j is not a valid range', (text) => expect(parseAddressRange(text)).toBeUndefined());
 });
