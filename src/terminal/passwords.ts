@@ -1,11 +1,17 @@
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { readInputFile } from '../core/text/input-file.js';
+import { decodeText, InputError } from '../core/text/input-text.js';
 import { line } from '../core/text/printable-text.js';
 import { Terminal } from './terminal.js';
 
 export const readPasswordFile = (file: string): string =>
-  readInputFile(file, LIMITS.passphrase_file_max_bytes).split(/\r\n?|\n/, 1)[0] ?? '';
+  readInputFile(file, LIMITS.passphrase_file_max_bytes, (bytes) => {
+    const [first = ''] = decodeText(bytes).split(/\r\n?|\n/, 1);
+    const max = LIMITS.password_line_max_chars;
+    if (first.length > max) throw new InputError(`its first line has more than ${max} characters`);
+    return first;
+  });
 
 /**
  * Enforces CloudHSM's password rules. Colons are not allowed because a PIN uses one to separate the

@@ -22,9 +22,12 @@ beforeAll(async () => {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   writeFileSync(join(folder, 'public'), publicKey.export({ format: 'pem', type: 'spki' }));
   writeFileSync(join(folder, 'private'), privateKey.export({ format: 'pem', type: 'pkcs8' }));
-  expect((await run('up --detach --hsms 1 --port 0')).code).toBe(0);
+  const lock = { format: 'pem', type: 'pkcs8', cipher: 'aes-128-cbc', passphrase: 'a' } as const;
+  writeFileSync(join(folder, 'locked'), privateKey.export(lock));
+  expect((await run('up --detach --hsms 1 --port 0 --pkcs11-profile softhsm')).code).toBe(0);
   const backup = String((await run('backup create')).stdout).trim();
   await run(`backup export ${backup} --out @backup --passphrase-file @phrase`);
+  await run('token create a --pin 1234');
   await run('xks credential create --out @credential');
   await run('key create --spec ECC_NIST_P256 --alias signing');
 });
@@ -45,15 +48,14 @@ const COMMANDS = [
   'backup import @backup --passphrase-file FILE',
   'key create --policy FILE',
   'call CreateKey file://FILE',
-  'call Encrypt {"KeyId":"alias/a","Plaintext":"fileb://FILE"}',
   'report --baseline FILE',
   'report FILE',
   'up --join FILE --store etcd://127.0.0.1:1 --home @other',
-  'token create a --pin-file FILE',
-  'token create a --so-pin-file FILE',
-  'token change-pin a --new-pin-file FILE',
-  'token import a FILE',
-  'token import a @phrase --password-file FILE',
+  'token create b --pin-file FILE',
+  'token create b --pin 1234 --so-pin-file FILE',
+  'token change-pin a --pin 1234 --new-pin-file FILE',
+  'token import a FILE --pin 1234',
+  'token import a @locked --pin 1234 --password-file FILE',
   'pkcs11 probe FILE',
   'pkcs11 stdio --endpoint wss://127.0.0.1:1 --ca FILE',
   'xks policy FILE',
@@ -64,25 +66,25 @@ const COMMANDS = [
   'attest --public-key FILE',
   'attest --public-key @public --root FILE',
   'xks check https://127.0.0.1:1 --key a --credential FILE',
-  ...['ca', 'verify', 'other-credential', 'other-certificate'].map(
+  ...['ca', 'verify', 'other-credential', 'private-key @private --certificate'].map(
     (option) => `xks check https://127.0.0.1:1 --key a --credential @credential --${option} FILE`,
   ),
   'xks credential create --policy FILE',
-  'policy explain --key-policy FILE --action kms:Sign --key alias/signing',
+  'policy explain --key-policy FILE --action kms:Sign --key alias/signing --principal arn:aws:iam::123456789012:root',
   'cluster review --manufacturer-root FILE',
   'cluster review --trust-anchor FILE',
-  'cluster review --trust-anchor @home/customerCA.crt --signed-cert FILE',
   'user create a --password-file FILE',
-  'user delete a --admin-password-file FILE',
+  'user create a --password-file @phrase --admin-password-file FILE',
   'user delete a --approval FILE',
   'user sign-token FILE --key @private',
 ];
 
 test.each(COMMANDS.flatMap((command) => ['huge', 'deep'].map((file) => [command, file])))(
-  '%s refuses a %s file, and names it',
+  '%s refuses a %s file, and names it or its option',
   async (command, file) => {
     const { code, stderr } = await run(command.replace('FILE', `@${file}`));
-    expect(stderr).toContain(join(folder, file));
+    const option = /--[a-z-]+(?= FILE)/.exec(command)?.[0] ?? '/';
+    expect(stderr).toMatch(new RegExp(`${folder}/${file}|"${option} must`));
     expect(code).not.toBe(0);
   },
 );

@@ -8,7 +8,7 @@ import { LIMITS } from '../../core/limits.js';
 import { createExclusively } from '../../core/files/exclusive-file.js';
 import { findHome } from '../../home/find-home.js';
 import { readInputFile, withFile } from '../../core/text/input-file.js';
-import { describeKey, readPublicKey } from '../../core/text/input-keys.js';
+import { describeKey, readPrivateKey, readPublicKey } from '../../core/text/input-keys.js';
 import { InputError } from '../../core/text/input-text.js';
 import type { Command } from '../command.js';
 import { leaveToOwner } from '../../home/home-owner.js';
@@ -106,5 +106,9 @@ async function readOrCreateRoot(path: string): Promise<Buffer> {
     });
     if (isCreated) note(`created the root ${path}`);
   }
-  return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => bytes);
+  return readInputFile(path, LIMITS.certificate_file_max_bytes, (bytes) => {
+    // so that the error for a wrong file names it
+    readPrivateKey(bytes);
+    return bytes;
+  });
 }

@@ -87,6 +87,8 @@ export const CLIENT_LIMITS = {
   /** a certificate chain, or a whole trust store */
   certificate_file_max_bytes: 1 << 20,
   passphrase_file_max_bytes: 1 << 20,
+  /** the first line of a file with a password or a PIN */
+  password_line_max_chars: 4_096,
   settings_file_max_bytes: 1 << 20,
   /** more than any action accepts, including base64 */
   params_file_max_bytes: 16 << 20,

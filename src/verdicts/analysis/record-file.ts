@@ -16,7 +16,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { replaceAtomically } from '../../core/files/atomic-file.js';
 import { LIMITS } from '../../core/limits.js';
-import { readInputBytes } from '../../core/text/input-file.js';
+import { readInputFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { OwnRecord, RunRecord } from '../../protocol/keyspan/record.js';
 
@@ -168,7 +168,7 @@ export function readRecordFile(path: string): SavedRecord {
   const refuse = (why: string): never => {
     throw new KeyspanError('KeyspanFileFormat', line`${path} ${why}.`);
   };
-  const read = (): string => readInputBytes(path, LIMITS.record_file_max_bytes).toString();
+  const read = (): string => readInputFile(path, LIMITS.record_file_max_bytes, String);
   const first = read();
   // its daemon may be in the middle of a line
   const lines = (first.endsWith('\n') ? first : read()).split(/\r?\n/);

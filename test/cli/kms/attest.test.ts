@@ -86,7 +86,7 @@ test('refuses a root certificate without its private key', async () => {
   const bare = join(folder, 'bare.pem');
   writeFileSync(bare, new X509Certificate(readFileSync(root)).toString());
   await expect(makeAttestation({ ...common, root: bare })).rejects.toThrow(
-    /must have a certificate and its P-384 key/,
+    /bare.pem cannot be read: it holds no private key/,
   );
 });
 

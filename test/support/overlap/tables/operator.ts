@@ -27,7 +27,7 @@ const NEW_TOKEN: Table<AccountScene> = {
   name: 'a free token label',
   observe: describeTokens,
   operations: [CREATE_TOKEN, SEED_TOKEN],
-  regressions: [[CREATE_TOKEN, SEED_TOKEN, 'answer to store commit ledger #2']],
+  regressions: [[CREATE_TOKEN, SEED_TOKEN, 'answer to store commit ledger #1']],
 };
 
 const DELETE_TOKEN = request('operator', 'TokenDelete', ({ serial }) => ({ serial }));

@@ -45,7 +45,7 @@ const USER_AND_KEYS: Table<UserScene> = {
   ],
   regressions: [
     [BOB_GENERATES, DELETE_BOB, 'answer to HSM key-generate #1'],
-    [BOB_GENERATES, LOG_OUT, 'answer to store commit ledger #2'],
+    [BOB_GENERATES, LOG_OUT, 'answer to store commit ledger #1'],
   ],
 };
 
