@@ -18,7 +18,7 @@ import {
 } from '../../dist/native-files/artifacts.js';
 import { writeJavaTables } from '../../dist/pkcs11/module/java-tables.js';
 import { writeSources, writeWatchSources } from '../../dist/pkcs11/module/sources.js';
-import { packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';
+import { KEYS_SOURCE as AWS_KEYS, packAwsData, SOURCE as AWS_DATA } from './pack-aws-data.mjs';
 import { BINDING_SOURCES, bindingLoader, packBinding } from './pack-binding.mjs';
 import { packConsole } from './pack-console.mjs';
 import { LIBRARY, writeLibraryEntries } from './pack-library.mjs';
@@ -144,7 +144,7 @@ const bundles = [...programs, ...algorithms, library];
 const bundled = listPackages([
   ...bundles.flatMap(({ read }) => read),
   ...(await packingConsole),
-  ...[AWS_DATA, ...BINDING_SOURCES].map((path) => resolve(path)),
+  ...[AWS_DATA, AWS_KEYS, ...BINDING_SOURCES].map((path) => resolve(path)),
 ]);
 writeFileSync('dist/LICENSES.txt', bundled.map(formatLicence).join(`\n${'-'.repeat(72)}\n\n`));
 await writeSbom('.', bundled.map(describeNpmPackage));

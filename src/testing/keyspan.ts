@@ -21,7 +21,7 @@ import {
 } from '../installation/role-variables.js';
 import { parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
-import { newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
+import { isHsmId, newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
 import type { Home } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
@@ -237,7 +237,8 @@ export class Keyspan implements AsyncDisposable {
    * `optional` or you call `clearFaults`.
    */
   async fault(fault: TestFault): Promise<void> {
-    const findId = async (name: string): Promise<string> => (await this.hsm(name).status()).id;
+    const findId = async (name: string): Promise<string> =>
+      isHsmId(name) ? name : (await this.hsm(name).status()).id;
     const { hsm, rule } = await buildFault({ when: 'before', nth: 1, times: 1, ...fault }, findId);
     const test = this.#test?.id;
     await this.#test?.claim();

@@ -23,6 +23,8 @@ interface PublishedServices {
   readonly roles: Readonly<Record<string, string>>;
   /** the service principals that conditions name */
   readonly principals: readonly string[];
+  /** those of the emulated services. One that ends in `/` or `:` takes any name after it */
+  readonly conditionKeys: readonly string[];
 }
 
 export const readPublishedServices = once(

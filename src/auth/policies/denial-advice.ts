@@ -16,7 +16,7 @@ import {
   type Wording,
 } from './denial-reasons.js';
 import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
-import { failsOnCondition, findIntendedCondition } from './intended-conditions.js';
+import { findIntendedCondition, findUnmetConditions } from './intended-conditions.js';
 import { selectByAlias } from './key-aliases.js';
 import { cachedPolicy } from './policy-document.js';
 
@@ -74,9 +74,8 @@ function explainWith(checks: readonly Authorization[], wording: Wording): Denial
     if (grant !== undefined) {
       return { ...hopeless(`${reason} ${grant}`), failsOnCondition: true, failsOnGrant: true };
     }
-    if (failsOnCondition(request, policies, gaps)) {
-      return { ...hopeless(reason), failsOnCondition: true };
-    }
+    const unmet = findUnmetConditions(request, policies, gaps);
+    if (unmet) return { ...hopeless(reason), ...unmet };
     reasons.push(reason);
     fixes.push(...gaps.map((policy) => buildFix(check, policy)));
   }

@@ -1,5 +1,6 @@
 // Says in plain words why policies deny a request.
 import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
+import { describeUnknownKey } from './condition-keys.js';
 import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
 import { explain } from './explain.js';
 import { namesAlias } from './key-aliases.js';
@@ -118,8 +119,15 @@ export type Wording = (condition: ExplainedPart) => string;
 const quote = (values: readonly string[]): string =>
   values.map((value) => JSON.stringify(value)).join(', ');
 
+/** Why no request can have a value for a condition's key, if that is so. */
+export const explainAbsence = ({ part, given }: ExplainedPart): string | undefined =>
+  given === null ? describeUnknownKey(part.slice(part.indexOf(' ') + 1)) : undefined;
+
 /** Only the operator may read this, because a value can be a secret, such as an external id. */
-export const withValues: Wording = ({ part, wanted, given }) => {
+export const withValues: Wording = (condition) => {
+  const { part, wanted, given } = condition;
+  const absence = explainAbsence(condition);
+  if (absence) return `${part} ${quote(wanted)}: ${absence}`;
   const value = given === null ? 'no value' : quote(given);
   const isPlainHttp = / aws:SecureTransport$/i.test(part) && given?.[0] === 'false';
   const advice = isPlainHttp
@@ -133,6 +141,8 @@ export const withoutValues: Wording = (condition) => {
   const { part, wanted, given, matched } = condition;
   const isFlag = [...wanted, ...(given ?? [])].every((value) => /^(?:true|false)$/.test(value));
   if (isFlag) return withValues(condition);
+  const absence = explainAbsence(condition);
+  if (absence) return `${part}: ${absence}`;
   const value = matched ? 'a value that meets it' : 'a value that does not meet it';
   return `${part}: the request has ${given === null ? 'no value' : value}`;
 };

@@ -1,10 +1,12 @@
 // Finds the conditions that a suggested statement must respect. Without them, following the advice
 // would silently undo a restriction that the policy's author meant to have.
 import type {
+  DenialExplanation,
   ExplainedPart,
   ExplainedStatement,
   PolicyCondition,
 } from '../../protocol/aws/policy-explanation.js';
+import { explainAbsence } from './denial-reasons.js';
 import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
 import { explain } from './explain.js';
 
@@ -26,17 +28,24 @@ const listAllows = (
     .filter(({ effect, applies }) => effect === 'Allow' && !applies);
 
 /**
- * Whether a statement is meant for this very request, which does not meet its conditions.
+ * Finds the statements that are meant for this very request, which does not meet their conditions.
  * @param gaps the types of policies that lack an Allow
+ * @returns undefined if there are none
  */
-export const failsOnCondition = (
+export function findUnmetConditions(
   request: AccessRequest,
   policies: Policies,
   gaps: readonly PolicyType[],
-): boolean =>
-  listAllows(request, policies, [...gaps, 'resource-based policy']).some(({ parts }) =>
-    parts.every((part) => part.matched || isRestriction(part)),
+): Pick<DenialExplanation, 'failsOnCondition' | 'failsOnUnknownKey'> | undefined {
+  const meant = listAllows(request, policies, [...gaps, 'resource-based policy']).filter(
+    ({ parts }) => parts.every((part) => part.matched || isRestriction(part)),
   );
+  if (meant.length === 0) return undefined;
+  const isHopeless = meant.every(({ parts }) =>
+    parts.some((part) => !part.matched && explainAbsence(part) !== undefined),
+  );
+  return { failsOnCondition: true, ...(isHopeless && { failsOnUnknownKey: true }) };
+}
 
 /**
  * The restrictions of the nearest statement: one for the same service, whose restrictions the

@@ -1,6 +1,7 @@
 // The rules about ARNs that belong to another partition than the installation's.
 import { getAwsPartition, isForeignArn, localizeArn } from '../../core/arn.js';
 import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
+import { describeUnknownKey } from '../policies/condition-keys.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
 import {
@@ -35,6 +36,11 @@ export function checkConditions(request: RuledRequest, document: PolicyDocument)
   const { call } = request;
   noteUnknownVariables(request, document);
   for (const { name, key, values } of document.statements.flatMap(({ conditions }) => conditions)) {
+    const absence = describeUnknownKey(name);
+    if (absence) {
+      const subject = `a policy has a condition on ${name}, but ${absence}`;
+      noteBreach(call, { rule: 'unknown-condition-key', subject });
+    }
     for (const value of values) {
       // a value may be a secret, and findings are public
       const comparing = (what: string): string => `a policy compares ${name} with ${what}`;

@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 import { APPLICATION, type ApplicationFault } from '../../core/faults/application-faults.js';
 import { describeFault } from '../../core/faults/fault-text.js';
-import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import type { PlacedFault } from '../../protocol/keyspan/operator.js';
@@ -23,12 +22,6 @@ A fault fires once, unless you give --times:
   keyspan fault add --call C_Sign --error CKR_DEVICE_ERROR --nth 3
   keyspan fault add --action cloudhsm:CreateHsm --error DEGRADED
   keyspan fault clear`;
-
-function parseDelay(text: string): number {
-  const seconds = /^(\d+(?:\.\d+)?)s$/.exec(text)?.[1];
-  const ms = seconds ? `${Math.round(Number(seconds) * 1_000)}` : text.replace(/ms$/, '');
-  return integer(1, LIMITS.fault_delay_max_ms)(ms);
-}
 
 export function define(program: Command): void {
   const fault = program.add('fault', 'make a call slow or fail').addHelpText('after', EXAMPLE);
@@ -58,7 +51,6 @@ export function define(program: Command): void {
     .option(
       '--delay <ms>',
       'delay the operation by this many milliseconds, or by a duration such as 2s',
-      parseDelay,
     )
     .option('--error <code>', 'fail with an error such as CKR_DEVICE_ERROR or ThrottlingException')
     .option('--drop', 'send no reply; for an AWS request (--action), close the connection')

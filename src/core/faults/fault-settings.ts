@@ -1,5 +1,6 @@
 import { APPLICATION, isPkcs11Call, type ApplicationRule } from './application-faults.js';
 import { KeyspanError } from '../errors.js';
+import { LIMITS } from '../limits.js';
 import type { FaultAction, FaultRule } from './fault-rules.js';
 
 /** Where a fault strikes, and which of the four actions it takes. */
@@ -18,12 +19,20 @@ export interface FaultSettings {
   readonly when: 'before' | 'after';
   readonly nth: number;
   readonly times: number;
-  /** milliseconds */
-  readonly delay?: number;
+  /** milliseconds, or a duration such as `2s` or `500ms` */
+  readonly delay?: number | string;
   /** the error to return: an AWS error code if `action` is set, and otherwise a `CKR_…` code */
   readonly error?: string;
   readonly drop?: boolean;
   readonly crash?: boolean;
+}
+
+function parseDelay(delay: number | string): number {
+  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s)?$/.exec(String(delay)) ?? [];
+  const ms = unit === 's' ? Math.round(Number(count) * 1_000) : Number(count);
+  const max = LIMITS.fault_delay_max_ms;
+  if (Number.isInteger(ms) && ms >= 1 && ms <= max) return ms;
+  return refuse(`--delay must be 1 to ${max} milliseconds, or a duration such as 2s.`);
 }
 
 /**
@@ -32,7 +41,7 @@ export interface FaultSettings {
  */
 function parseFaultAction({ delay, error, drop, crash }: FaultSettings): FaultAction {
   const actions: FaultAction[] = [];
-  if (delay !== undefined) actions.push({ do: 'delay', ms: delay });
+  if (delay !== undefined) actions.push({ do: 'delay', ms: parseDelay(delay) });
   if (error !== undefined) actions.push({ do: 'error', ckr: error });
   if (drop) actions.push({ do: 'drop' });
   if (crash) actions.push({ do: 'crash' });

@@ -51,6 +51,7 @@ const BREACHES_SHOWN_MAX = 10;
 const VOIDING: readonly string[] = [
   'template-placeholder',
   'unknown-variable',
+  'unknown-condition-key',
   'impossible-resource',
   'foreign-resources',
 ];

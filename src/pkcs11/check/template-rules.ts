@@ -127,7 +127,7 @@ function checkAttributes(
   const flags = computeFlags([...accepted, ...listDefaults(object)], object.class);
   if (typeof flags !== 'number' || !isKeyClass(object.class)) return { breaches, flags: undefined };
   if (!hasSameDefaults && object.class !== 'public-key') {
-    breaches.push(...checkDefaults(attributes, flags, { kind, isExtractable }));
+    breaches.push(...checkDefaults(object.template, flags, { kind, isExtractable }));
   }
   return { breaches, flags };
 }
@@ -146,12 +146,15 @@ function computeFlags(attributes: readonly P11Attribute[], of: ObjectClass): num
 
 const USES = ['sign', 'decrypt', 'unwrap', 'derive', 'encrypt', 'verify', 'wrap'] as const;
 
+/** Goes by the whole template, so that no fix asks for an attribute that another one removes. */
 function checkDefaults(
-  attributes: readonly P11Attribute[],
+  template: Template,
   flags: number,
   { kind, isExtractable }: { readonly kind: string; readonly isExtractable: boolean },
 ): Breach[] {
-  const lacks = (wanted: number): boolean => attributes.every(({ type }) => type !== wanted);
+  const lacks = (type: number): boolean => !template.has(type);
+  const hasUse = (use: (typeof USES)[number]): boolean =>
+    hasFlag(flags, use) || template.value(CKA[use.toUpperCase() as Uppercase<typeof use>]) === true;
   const breaches: Breach[] = [];
   if (lacks(CKA.EXTRACTABLE) && hasFlag(flags, 'extractable') && !isExtractable) {
     breaches.push({
@@ -159,7 +162,7 @@ function checkDefaults(
       subject: `CKA_EXTRACTABLE left out on a ${kind}`,
     });
   }
-  if (lacks(CKA.SIGN) && !USES.some((use) => hasFlag(flags, use))) {
+  if (lacks(CKA.SIGN) && !USES.some(hasUse)) {
     breaches.push({ rule: 'default-no-use', subject: `no use given for a ${kind}` });
   }
   return breaches;

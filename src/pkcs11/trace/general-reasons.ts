@@ -18,7 +18,7 @@ const MEANINGS: { readonly [N in keyof typeof CKR]?: string } = {
   FUNCTION_FAILED: 'the token does not say why',
   ARGUMENTS_BAD: 'an argument is NULL, empty or out of range',
   NO_EVENT: 'no slot has changed',
-  ATTRIBUTE_READ_ONLY: 'the template sets an attribute that this call cannot set',
+  ATTRIBUTE_READ_ONLY: 'the token refused to set an attribute, and does not say which',
   ATTRIBUTE_SENSITIVE: 'the key is sensitive or not extractable, so its value cannot be read',
   ATTRIBUTE_TYPE_INVALID: 'the template has an attribute that this kind of object does not have',
   ATTRIBUTE_VALUE_INVALID: 'an attribute in the template has an invalid value or length',

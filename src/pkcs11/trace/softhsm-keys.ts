@@ -10,6 +10,8 @@ export interface ObjectSummary {
   readonly objectClass: number | undefined;
   readonly keyType: number | undefined;
   readonly modulusBytes: number | undefined;
+  /** whether the modulus begins with a zero byte, as in DER */
+  readonly isModulusPadded: boolean;
   readonly allowedMechanisms: readonly number[];
   readonly isSensitive: boolean;
   readonly isExtractable: boolean;
@@ -23,6 +25,7 @@ export function summarize(attributes: readonly P11Attribute[]): ObjectSummary {
   const objectClass = values.get(CKA.CLASS) as number | undefined;
   const keyType = values.get(CKA.KEY_TYPE) as number | undefined;
   const label = values.get(CKA.LABEL) as Uint8Array | undefined;
+  const modulus = values.get(CKA.MODULUS) as Uint8Array | undefined;
   const words = [
     keyType !== undefined && nameKeyType(keyType),
     objectClass === undefined ? 'object' : nameClass(objectClass),
@@ -32,7 +35,8 @@ export function summarize(attributes: readonly P11Attribute[]): ObjectSummary {
     name: `the ${words.filter(Boolean).join(' ')}`,
     objectClass,
     keyType,
-    modulusBytes: (values.get(CKA.MODULUS) as Uint8Array | undefined)?.length,
+    modulusBytes: modulus && modulus.length - Math.max(0, modulus.findIndex(Boolean)),
+    isModulusPadded: modulus?.[0] === 0,
     allowedMechanisms: (values.get(CKA.ALLOWED_MECHANISMS) as number[] | undefined) ?? [],
     isSensitive: values.get(CKA.SENSITIVE) === true,
     isExtractable: values.get(CKA.EXTRACTABLE) === true,

@@ -46,7 +46,8 @@ export function explainSoftHsmRefusal(refusal: SoftHsmRefusal): string | undefin
     explainKeyType(refusal) ??
     explainInit(refusal) ??
     explainTemplates(refusal) ??
-    explainData(refusal)
+    explainData(refusal) ??
+    explainModulus(refusal)
   );
 }
 
@@ -287,6 +288,15 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
     default:
       return undefined;
   }
+}
+
+/** SoftHSM2 imports such a key, and takes the length of its modulus for that of a signature. */
+function explainModulus({ call, rv, mechanism, objects }: SoftHsmRefusal): string | undefined {
+  const [key] = objects;
+  if (rv !== CKR.GENERAL_ERROR || !call.startsWith('C_Sign') || !key?.isModulusPadded)
+    return undefined;
+  if (!/_(?:PSS|X_509)$/.test(nameMechanism(mechanism?.type ?? 0))) return undefined;
+  return `CKA_MODULUS of ${key.name} begins with a zero byte; import the modulus without it`;
 }
 
 /** The bytes that RSA's paddings add. SoftHSM2's OAEP has only SHA-1. */

@@ -73,6 +73,8 @@ const RSA_FACTORS = parse('PUBLIC_EXPONENT PRIME_1 PRIME_2 EXPONENT_1 EXPONENT_2
 const COMPUTED = parse('LOCAL ALWAYS_SENSITIVE NEVER_EXTRACTABLE KEY_GEN_MECHANISM');
 const LENGTHS = parse('VALUE_LEN MODULUS_BITS');
 const FIXED = [...parse('CLASS KEY_TYPE VALUE ALLOWED_MECHANISMS'), ...LENGTHS];
+/** for an unwrapped or derived key, wherever the template has them */
+const SET_FIRST = parse('CLASS KEY_TYPE TOKEN PRIVATE');
 const FIXED_UNLESS_COPIED = parse('TOKEN PRIVATE MODIFIABLE');
 
 /** @returns undefined if nothing in this template explains the return value */
@@ -84,7 +86,7 @@ export function explainTemplate(refused: RefusedTemplate): string | undefined {
     case CKR.ATTRIBUTE_TYPE_INVALID:
       return template.findForeign();
     case CKR.ATTRIBUTE_READ_ONLY:
-      return template.findReadOnly() ?? template.findTrusted();
+      return template.findReadOnly() ?? template.findEarlyLock() ?? template.findTrusted();
     case CKR.USER_NOT_LOGGED_IN:
       return template.findPrivate();
     case CKR.TEMPLATE_INCONSISTENT:
@@ -139,7 +141,8 @@ class InspectedTemplate {
       return length && `${length} follows from the key's value, and must be left out`;
     }
     if (call !== 'C_SetAttributeValue' && call !== 'C_CopyObject') {
-      const given = this.#findAny([CKA.VALUE, CKA.MODULUS, CKA.EC_POINT, CKA.VALUE_LEN]);
+      const length = call === 'C_UnwrapKey' ? [CKA.VALUE_LEN] : [];
+      const given = this.#findAny([CKA.VALUE, CKA.MODULUS, CKA.EC_POINT, ...length]);
       return given && `${given} cannot be given to ${call.replace(/2$/, '')}`;
     }
     const unlessCopied = call === 'C_CopyObject' ? [] : FIXED_UNLESS_COPIED;
@@ -157,6 +160,18 @@ class InspectedTemplate {
     const reversed = flags.find(({ type, final }) => this.#values.get(type) !== final);
     const flag = reversed ?? (flags.length === 1 ? flags[0] : undefined);
     return flag && `${names.nameAttribute(flag.type)} cannot be set once it is ${flag.final}`;
+  }
+
+  /** SoftHSM2 sets attributes in their order, and checks CKA_MODIFIABLE before each. */
+  findEarlyLock(): string | undefined {
+    const { call, template } = this.#refused;
+    const isCopy = call === 'C_CopyObject';
+    if (!isCopy && !/^C_(?:Unwrap|Derive)Key/.test(call)) return undefined;
+    const at = template.findIndex(({ type, value }) => type === CKA.MODIFIABLE && value === false);
+    const later = template.slice(at + 1).find(({ type }) => isCopy || !SET_FIRST.includes(type));
+    if (at < 0 || !later) return undefined;
+    const name = names.nameAttribute(later.type);
+    return `SoftHSM2 refuses ${name} after CKA_MODIFIABLE=false; put CKA_MODIFIABLE last`;
   }
 
   findTrusted(): string | undefined {

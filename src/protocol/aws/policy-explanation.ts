@@ -98,6 +98,8 @@ export interface DenialExplanation {
   readonly failsOnCondition?: true;
   /** with `failsOnCondition`: what a statement would bypass is the constraint of a grant */
   readonly failsOnGrant?: true;
+  /** with `failsOnCondition`: no request can meet the condition, because its key does not exist */
+  readonly failsOnUnknownKey?: true;
 }
 
 /** A decision, with all evaluated statements. */

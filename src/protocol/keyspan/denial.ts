@@ -12,7 +12,10 @@ export interface Denial {
 }
 
 /** What would allow a denied request. Its conditions have `WITHHELD_VALUE` in place of values. */
-export type DenialRemedy = Pick<DenialExplanation, 'fixes' | 'failsOnCondition' | 'failsOnGrant'>;
+export type DenialRemedy = Pick<
+  DenialExplanation,
+  'fixes' | 'failsOnCondition' | 'failsOnGrant' | 'failsOnUnknownKey'
+>;
 
 export const WITHHELD_VALUE = 'VALUE';
 

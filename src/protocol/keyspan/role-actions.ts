@@ -62,6 +62,8 @@ export interface RoleObservation {
   readonly requests: number;
   /** how many of them were `GetCallerIdentity`, which needs no permission */
   readonly identityRequests: number;
+  /** the ARN of the first other role or user that made a request */
+  readonly otherCaller?: string | undefined;
   /** a digest of what its policies allowed at the start, and another if they have changed */
   readonly policies: readonly string[];
   readonly permissions?: UsedPermissions | undefined;

@@ -97,6 +97,15 @@ export const UNCERTAIN_AWS_RULES = {
     advice: 'Replace the placeholder with its value before you use the policy.',
     source: 'IAM guide, "Variables and tags"',
   },
+  'unknown-condition-key': {
+    kind: 'request',
+    outcome,
+    title: 'a condition key that its service does not have',
+    problem: 'A policy tests a condition key that does not exist',
+    reason: 'no request has a value for it, so its statement may never apply, even if it is a Deny',
+    advice: "Correct the key's name.",
+    source: "AWS's Service Authorization Reference",
+  },
   'impossible-resource': {
     kind: 'request',
     outcome,

@@ -44,7 +44,7 @@ const FAULT = {
   when: optional(oneOf('before', 'after')),
   nth: count,
   times: count,
-  delay: optional(int({ min: 1, max: LIMITS.fault_delay_max_ms })),
+  delay: optional((delay: unknown) => (typeof delay === 'string' ? name(delay) : offset(delay))),
   error: optional(text({ max: 128 })),
   drop: optional(flag),
   crash: optional(flag),

@@ -32,7 +32,7 @@ function countFindings({ target, calls, requests, fresh, hasBaseline, gaps }: Ve
   const isUnrecorded = calls === 0 && gaps.some(({ kind }) => kind === 'unrecorded-calls');
   if (isUnrecorded) return `AWS check: ${found} in ${ofRequests}.`;
   if (requests === 0) return `CloudHSM check${mode}: ${found} in ${ofCalls}.`;
-  if (calls === 0) return `No PKCS #11 call arrived. AWS check: ${found} in ${ofRequests}.`;
+  if (calls === 0) return `AWS check: ${found} in ${ofRequests}. No PKCS #11 call arrived.`;
   return `CloudHSM check${mode}: ${found} in ${ofCalls} and ${ofRequests}.`;
 }
 

@@ -24,6 +24,7 @@ export const UNRESTRICTED = { purpose: 'with every permission', policy: ALLOW_EV
 export const REPETITION = { purpose: 'to see which names vary', policy: ALLOW_EVERYTHING };
 
 const FIRST_FAILED = 'There is no policy, because the first run did not pass.';
+const FIRST_IDLE = 'There is no policy, because the first run shows no permission to learn.';
 const STILL_APPLY =
   'Key, bucket and trust policies still apply. If they name your role, add --as role/NAME.';
 const SECOND_FAILED =
@@ -33,6 +34,7 @@ const SECOND_FAILED =
 /** @returns the exit code */
 export async function learnPolicy(runs: RecordedRuns): Promise<number> {
   const first = await runs.run(UNRESTRICTED);
+  if (first.isIdle) return fail(first, [FIRST_IDLE]);
   if (first.code !== 0)
     return fail(first, [FIRST_FAILED, ...(first.hasOtherDenials ? [STILL_APPLY] : [])]);
   const second = await runs.run(REPETITION);

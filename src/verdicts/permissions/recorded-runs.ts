@@ -21,6 +21,8 @@ export interface RecordedRun
   extends UsedPermissions, Pick<RoleObservation, 'arn'>, Pick<RunRecord, 'denials' | 'gaps'> {
   /** the command's exit code, or 1 if it succeeded without showing anything about the role */
   readonly code: number;
+  /** whether the command succeeded, but showed nothing about the role */
+  readonly isIdle: boolean;
   /** explains the requests that were refused */
   readonly refusals: readonly string[];
   /** lists the requests that were not recorded for the role */
@@ -74,6 +76,7 @@ export class RecordedRuns {
       denials,
       gaps,
       code: idle ? 1 : code,
+      isIdle: Boolean(idle),
       refusals: refusals ? [refusals] : listRemarks({ denials, gaps: [] }).flatMap(formatRemark),
       warnings: [
         ...(others ? [others] : []),

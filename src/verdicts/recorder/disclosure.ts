@@ -39,10 +39,12 @@ const discloseRemedy = ({
   fixes,
   failsOnCondition,
   failsOnGrant,
+  failsOnUnknownKey,
 }: DenialExplanation): DenialRemedy => ({
   fixes: fixes.map(discloseFix),
   ...(failsOnCondition && { failsOnCondition }),
   ...(failsOnGrant && { failsOnGrant }),
+  ...(failsOnUnknownKey && { failsOnUnknownKey }),
 });
 
 function discloseFix(fix: PolicyFix): PolicyFix {

@@ -13,7 +13,7 @@ import { formatRefusedCalls } from '../../terminal/refused-calls.js';
 import { examineTokenDirectory } from '../../installation/softhsm/examine-directory.js';
 import { note } from '../../terminal/output.js';
 import { UNANSWERED } from '../analysis/record-text.js';
-import { listClientCauses } from './client-advice.js';
+import { adviseOnLink, listClientCauses } from './client-advice.js';
 import type { AttachedRun } from './runner.js';
 
 interface Installation {
@@ -37,6 +37,8 @@ const CACHED = `  - its runner took the results from a cache. Add --rerun-tasks 
 const ONLY_CLI = '  - it runs only cloudhsm-cli, which is not enough for a verdict to pass.';
 const NOT_REACHED = 'No PKCS #11 call reached Keyspan.';
 const FAILED_EARLY = 'The command failed before any PKCS #11 call reached Keyspan.';
+const FAILED_FIRST = 'The command failed before any PKCS #11 call or AWS request reached Keyspan.';
+const OWN_REASON = 'It may have failed for a reason of its own, or sent its calls elsewhere.';
 const ONLY_TOOLS = 'Only set-up tools made PKCS #11 calls.';
 const ONLY_TOOLS_USED_SOFTHSM = "Only set-up tools used SoftHSM2's tokens.";
 const NEEDS_NO_TOKEN = '  - it does not need SoftHSM2. Add --no-softhsm.';
@@ -49,6 +51,8 @@ const ELSEWHERE = `If the command sent any, they went elsewhere:
 its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;
 const NO_REQUESTS = `No AWS request reached Keyspan. ${ELSEWHERE}`;
 const ONLY_SET_UP = `No AWS request reached Keyspan, except from its set-up commands. ${ELSEWHERE}`;
+const NEEDS_COPY =
+  "If it looks for SoftHSM2, which is not installed, give it Keyspan's $KEYSPAN_SOFTHSM_LIBRARY.";
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
@@ -84,16 +88,17 @@ function listWaysPastKeyspan(library?: string): string {
 ${OTHER_USER}`;
 }
 
-/** `softhsm2-util` reads the configuration itself, and fails before it loads the library. */
-function explainEarlyFailure({ clientPrefix }: Installation): string {
+/** The one cause of an early failure that this machine shows, if any. */
+function findLikelyCause(installation: Installation, isOnlyForClient: boolean): string | undefined {
+  const { isRedirecting, library, clientPrefix } = installation;
+  const link = clientPrefix === undefined ? undefined : adviseOnLink(clientPrefix);
+  if (isOnlyForClient || !isRedirecting || library !== undefined) return link;
+  if (findCacheInUse() !== undefined) return NEEDS_COPY;
+  // `softhsm2-util` reads the configuration itself, and fails before it loads the library
   const usual = explainDirectory(examineTokenDirectory());
-  return [
-    FAILED_EARLY,
-    'If it sets SOFTHSM2_CONF itself, make sure that this file and its token directory exist.',
-    ...(usual === undefined ? [] : [line`If it does not, it needs to, because ${usual}.`]),
-    `Otherwise, it may have failed for a reason of its own, or:\n${listWaysPastKeyspan()}`,
-    ...listClientCauses(clientPrefix),
-  ].join('\n');
+  return usual === undefined
+    ? link
+    : line`To use SoftHSM2, it must set SOFTHSM2_CONF, because ${usual}.`;
 }
 
 const explainUnusedToken = (installation: Installation): string =>
@@ -102,12 +107,6 @@ const explainUnusedToken = (installation: Installation): string =>
     ...(installation.isRedirecting ? [NEEDS_NO_TOKEN] : []),
     listCausesOfSilence(installation),
   ].join('\n');
-
-function explainUnusedClient({ clientPrefix }: Installation): string {
-  const causes = listClientCauses(clientPrefix);
-  if (causes.length === 0) return FAILED_EARLY;
-  return [FAILED_EARLY, 'It may have failed for a reason of its own, or:', ...causes].join('\n');
-}
 
 /** Prints the last refusals if the command failed, and a warning if expected calls never came. */
 export async function adviseOnCalls(
@@ -134,16 +133,16 @@ export async function adviseOnCalls(
   const missesClient = options.isOnlyForClient && ended.code !== 0 && total === 0 && !usesOnlyAws;
   if (record && hasUnusedToken(record) && ended.code === 0) {
     note(explainUnusedToken(installation));
-  } else if (missesClient && !isInterrupted) {
-    note(explainUnusedClient(installation));
-  } else if (missesCalls && problems.length === 0 && !isInterrupted) {
-    if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
-    note(
-      hasFailed && !library
-        ? explainEarlyFailure(installation)
-        : `${isOnlySetUp ? ONLY_TOOLS : NOT_REACHED} ` +
-            `${SKIPPED}:\n${listCausesOfSilence(installation)}`,
-    );
+  } else if ((missesClient || missesCalls) && problems.length === 0 && !isInterrupted) {
+    if (ended.code === 0) {
+      if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
+      const opening = isOnlySetUp ? ONLY_TOOLS : NOT_REACHED;
+      note(`${opening} ${SKIPPED}:\n${listCausesOfSilence(installation)}`);
+    } else {
+      const opening = hasRequests === false ? FAILED_FIRST : FAILED_EARLY;
+      const cause = findLikelyCause(installation, options.isOnlyForClient) ?? OWN_REASON;
+      note([opening, cause, referToTroubleshooting('No call arrives')].join('\n'));
+    }
   }
   if (seen?.unanswered) note(`Warning: ${UNANSWERED}.`);
   if (isRedirecting && !seen && !options.isCheck) note(NOT_ANSWERING);

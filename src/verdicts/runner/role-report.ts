@@ -28,7 +28,7 @@ export function warnOfOtherCallers(record: RunRecord): string | undefined {
 /** Says why a command that has succeeded shows nothing about the role, if that is so. */
 export function explainIdleRole(record: RunRecord): string | undefined {
   if (!record.role) return undefined;
-  const { arn, requests, identityRequests } = record.role;
+  const { arn, requests, identityRequests, otherCaller } = record.role;
   const hasOthers = listBypasses(record).length > 0;
   if (hasOthers && requests > 0 && requests === identityRequests) {
     const name = shortenArn(arn);
@@ -37,6 +37,10 @@ export function explainIdleRole(record: RunRecord): string | undefined {
   }
   if (requests > 0) return undefined;
   const message = line`No request arrived as ${shortenArn(arn)}, so no permission was tested.`;
+  if (otherCaller !== undefined) {
+    const other = shortenArn(otherCaller);
+    return `${message} ${line`Requests arrived as ${other}. To test that caller, give --as ${other}.`}`;
+  }
   if (hasOthers) return `${message} ${INCLUDE_TEST_KEY}`;
   return `${message} Either:
   - the command sends nothing to $AWS_ENDPOINT_URL, or its runner took the results from a cache.

@@ -109,6 +109,10 @@ const UNCERTAINTIES: [AwsRuleId, Story][] = [
     'unknown-variable',
     ({ root }) => root.permit('app', allow('kms:*', when('kms:RequestAlias', 'alias/${name}'))),
   ],
+  [
+    'unknown-condition-key',
+    ({ root }) => root.permit('app', allow('kms:*', when('kms:RequestAliases', 'alias/a'))),
+  ],
   ...['us-esat-1', 'af-south-1'].map((region): [AwsRuleId, Story] => [
     'service-region',
     ({ root }) => {

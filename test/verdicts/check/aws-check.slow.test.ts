@@ -37,7 +37,7 @@ test('a finding goes away with its advice, or with a baseline', async () => {
     ['--baseline', report],
   ]) {
     const { code, stderr } = await run('check', options, `${WRONG}; ${CORRECT}`);
-    expect(stderr).toMatch(/^No PKCS #11 call arrived\. AWS check: no (new )?findings/);
+    expect(stderr).toMatch(/^AWS check: no (new )?findings.* No PKCS #11 call arrived\./);
     expect(code).toBe(0);
   }
 });

@@ -220,13 +220,14 @@ class Keyspan:
         nth: int = 1,
         times: int = 1,
         error: str | None = None,
-        delay: int | None = None,
+        delay: int | str | None = None,
         drop: bool = False,
         crash: bool = False,
         optional: bool = False,
     ) -> None:
-        """Injects a fault, with the options of `keyspan fault add`. `delay` is in milliseconds.
+        """Injects a fault, with the options of `keyspan fault add`.
 
+        `delay` is in milliseconds, or a duration such as "5s".
         The test fails if the fault never fires, unless it is `optional` or has been cleared.
         """
         place = {"call": call, "action": action, "hsm": hsm, "operation": operation}

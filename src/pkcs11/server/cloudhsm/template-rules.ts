@@ -1,5 +1,5 @@
 // Finds what CloudHSM refuses in the template of a new object. Pure.
-import { CKA } from '../../../core/pkcs11.js';
+import { CKA, CKK } from '../../../core/pkcs11.js';
 import type { Detail, Detectors } from '../../../protocol/rules/cloudhsm-rules.js';
 import { SECRET_MIN_BYTES } from '../../../protocol/rules/fips.js';
 import { isKeyClass, LABEL_MAX_CHARS } from '../../../protocol/hsm/objects.js';
@@ -42,6 +42,17 @@ const namePlace = ({ call, kind }: NewObject): string =>
 export const adviseRemoving = (type: number): string =>
   `Remove ${nameAttribute(type)} from the template.`;
 
+const CIPHER_USES: readonly number[] = [CKA.ENCRYPT, CKA.DECRYPT, CKA.WRAP, CKA.UNWRAP];
+
+/** Some tools import an AES key as a generic secret, unless they are told its type. */
+function adviseOnCell({ template }: NewObject, type: number): string {
+  const isGeneric = template.value(CKA.KEY_TYPE) === CKK.GENERIC_SECRET;
+  if (!isGeneric || !CIPHER_USES.includes(type) || template.value(type) !== true) {
+    return adviseRemoving(type);
+  }
+  return `If this is an AES key, set CKA_KEY_TYPE to CKK_AES. Otherwise, remove ${nameAttribute(type)}.`;
+}
+
 /** Lists the attributes of a template that have this cell in the call's table. */
 function findInCell(object: NewObject, cell: Cell): (Detail & { attribute: number })[] {
   const column = findColumn(object.call, object.kind);
@@ -49,7 +60,7 @@ function findInCell(object: NewObject, cell: Cell): (Detail & { attribute: numbe
     .filter((type) => column && getCell(column, type) === cell)
     .map((type) => ({
       subject: `${nameAttribute(type)} ${namePlace(object)}`,
-      advice: adviseRemoving(type),
+      advice: adviseOnCell(object, type),
       attribute: type,
     }));
 }

@@ -27,6 +27,7 @@ export class RoleRun implements CallWatcher {
   readonly #firstPolicies: string;
   #requests = 0;
   #identityRequests = 0;
+  #otherCaller: string | undefined;
 
   constructor(
     { arn, caller, permissions }: Pick<RoleRun, 'arn' | 'caller' | 'permissions'>,
@@ -44,6 +45,7 @@ export class RoleRun implements CallWatcher {
       arn: this.arn,
       requests: this.#requests,
       identityRequests: this.#identityRequests,
+      otherCaller: this.#otherCaller,
       policies: [...new Set([this.#firstPolicies, this.#digestPolicies()])],
       permissions: this.permissions?.content,
     };
@@ -51,11 +53,14 @@ export class RoleRun implements CallWatcher {
 
   noteRequest(event: ApiCallEvent): void {
     this.permissions?.noteOutcome(event);
-    const { arn, names } = event.caller.principal;
+    const { arn, names, type } = event.caller.principal;
     if (arn === this.arn || names.includes(withoutPath(this.arn))) {
       this.#requests += 1;
       if (event.action === 'GetCallerIdentity') this.#identityRequests += 1;
-    } else if (hasOwnAccessKey(event)) this.others.add(event);
+      return;
+    }
+    if (hasOwnAccessKey(event)) this.others.add(event);
+    if (type === 'AssumedRole' || type === 'User') this.#otherCaller ??= names.at(-1);
   }
 }
 

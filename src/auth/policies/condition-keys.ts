@@ -1,0 +1,60 @@
+// Finds the condition keys that no request to AWS can have.
+import { closest } from 'fastest-levenshtein';
+import { findSimilarName } from '../../core/text/similar-name.js';
+import { readPublishedServices } from './aws-managed.js';
+
+/** From the IAM guide, "AWS global condition context keys". */
+const GLOBAL_KEYS = `AssumedRoot CalledVia CalledViaAWSMCP CalledViaFirst CalledViaLast
+  ChatbotSourceArn CurrentTime Ec2InstanceSourcePrivateIPv4 Ec2InstanceSourceVpc EpochTime
+  FederatedProvider IsMcpServiceAction MultiFactorAuthAge MultiFactorAuthPresent PrincipalAccount
+  PrincipalArn PrincipalIsAWSService PrincipalOrgID PrincipalOrgPaths PrincipalServiceName
+  PrincipalServiceNamesList PrincipalTag/ PrincipalType referer RequestedRegion RequestTag/
+  ResourceAccount ResourceOrgID ResourceOrgPaths ResourceTag/ SecureTransport SourceAccount
+  SourceArn SourceIdentity SourceIp SourceOrgID SourceOrgPaths SourceOwner SourceVpc SourceVpcArn
+  SourceVpce TagKeys TokenIssueTime UserAgent userid username ViaAWSMCPService ViaAWSService
+  VpceAccount VpceOrgID VpceOrgPaths VpcSourceIp`
+  .split(/\s+/)
+  .map((name) => `aws:${name}`);
+
+const SERVICES: ReadonlyMap<string, string> = new Map([
+  ['aws', 'AWS'],
+  ['cloudhsm', 'CloudHSM'],
+  ['cloudtrail', 'CloudTrail'],
+  ['ec2', 'EC2'],
+  ['iam', 'IAM'],
+  ['kms', 'KMS'],
+  ['logs', 'CloudWatch Logs'],
+  ['s3', 'S3'],
+  ['sts', 'STS'],
+]);
+
+const takesName = (key: string): boolean => /[/:]$/.test(key);
+
+/** Goes by the part before a tag's name, which may be of any length. */
+function findNearest(name: string, known: readonly string[]): string | undefined {
+  const start = name.replace(/\/.*/, '/');
+  if (name.toLowerCase().startsWith('aws:')) return findSimilarName(start, known);
+  const lowerCase = known.map((key) => key.toLowerCase());
+  return known[lowerCase.indexOf(closest(start.toLowerCase(), lowerCase))];
+}
+
+/**
+ * Says that a service has no such key, and names the nearest. AWS publishes no list of its global
+ * keys for programs, so such a key counts only if it looks mistyped.
+ * @returns undefined for a key that exists, or may exist
+ */
+export function describeUnknownKey(name: string): string | undefined {
+  const key = name.toLowerCase();
+  const [prefix = ''] = key.split(':', 1);
+  const service = SERVICES.get(prefix);
+  if (service === undefined) return undefined;
+  const all = prefix === 'aws' ? GLOBAL_KEYS : readPublishedServices().conditionKeys;
+  const known = all.filter((one) => one.toLowerCase().startsWith(`${prefix}:`));
+  const exists = known.some((one) =>
+    takesName(one) ? key.startsWith(one.toLowerCase()) : key === one.toLowerCase(),
+  );
+  if (exists) return undefined;
+  const nearest = known.length > 0 ? findNearest(name, known) : undefined;
+  if (nearest === undefined) return prefix === 'aws' ? undefined : `${service} has no such key`;
+  return `${service} has no such key; the nearest is ${nearest}${takesName(nearest) ? 'NAME' : ''}`;
+}
