@@ -17,9 +17,12 @@ export const locateCertificateFolder = (home: Home, accessKeyId: string): string
   join(home.secrets, accessKeyId);
 
 /** Removes the folder of an account's root, and those of its roles and users. */
-export function removeCertificateFolders(home: Home, account: string, rootKeyId: string): void {
+export function removeCertificateFolders(
+  home: Home,
+  { account, accessKeyId }: { account: string; accessKeyId: string },
+): void {
   const names = tryOr(() => readdirSync(home.secrets), []).filter(
-    (name) => name === rootKeyId || name.startsWith(`AKIAKEYSPAN${account}`),
+    (name) => name === accessKeyId || name.startsWith(`AKIAKEYSPAN${account}`),
   );
   for (const name of names) rmSync(join(home.secrets, name), { recursive: true, force: true });
 }

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { APPLICATION } from '../core/faults/application-faults.js';
 import { isUsedUp } from '../core/faults/fault-rules.js';
-import { removeCertificateFolders } from '../home/certificate-folders.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import { orderEndpoints } from '../installation/cluster-client.js';
 import { readVariables } from '../installation/client-variables.js';
@@ -300,8 +299,9 @@ export class Keyspan implements AsyncDisposable {
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
     await this.#test?.addAccount(id);
     const key = { caller: rootArn(id), accessKeyId: credentials.accessKeyId };
+    const removeCertificates = { account: id, accessKeyId: key.accessKeyId };
+    await this.#test?.deferStep({ removeCertificates });
     const certificate = await readCertificateVariables(this.#home, key);
-    this.#test?.defer(async () => removeCertificateFolders(this.#home, id, key.accessKeyId));
     const env = replaceCaller(this.env, { ...credentialVariables(credentials), ...certificate });
     return this.#toAccount(id, (await findDrillKey(this.#home, id)) ?? credentials, env);
   }

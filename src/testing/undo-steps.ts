@@ -1,6 +1,7 @@
 // Undoes a test's disturbances, for the test itself or after its worker has died.
 import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
+import { removeCertificateFolders } from '../home/certificate-folders.js';
 import { callLongRunning, callOperator } from '../installation/operator-client.js';
 import type { Orphan, UndoStep } from '../protocol/keyspan/test-actions.js';
 import { listRestoreWarnings } from '../terminal/restore-warnings.js';
@@ -20,6 +21,7 @@ export const orderUndo = <T>(all: readonly T[], getStep: (undo: T) => UndoStep |
 export async function takeStep(home: Home, test: number, step: UndoStep): Promise<string[]> {
   const { clockOffsetMs, restoreSnapshot, deleteSnapshot } = step;
   if (step.clearFaults) await callOperator(home, 'FaultClear', { test });
+  if (step.removeCertificates) removeCertificateFolders(home, step.removeCertificates);
   if (step.startHsms) await startHsms(home, step.startHsms);
   if (clockOffsetMs !== undefined) await setClockOffset(home, clockOffsetMs);
   const restored =

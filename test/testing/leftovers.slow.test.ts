@@ -1,6 +1,7 @@
 // What one test leaves behind must not fail the next one.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { CreateBucketCommand, ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LIMITS } from '../../src/core/limits.js';
@@ -61,6 +62,7 @@ describe("a dead test's changes are undone", () => {
     await group.clock.advance('1d');
     const dead = await keyspan.beginTestOf(runner, 'dead');
     await dead.restoreAfterTest();
+    const { env } = await dead.account();
     await dead.clock.advance('2d');
     await failLogins(dead, FAILURES_MAX);
     await dead.fault({ action: 'kms:Sign', drop: true });
@@ -69,6 +71,7 @@ describe("a dead test's changes are undone", () => {
     await kill();
     await using next = await keyspan.beginTest('next');
     expect(await readState()).toEqual(before);
+    expect(existsSync(env['KEYSPAN_PRIVATE_KEY']!)).toBe(false);
     expect(await next.refusals()).not.toContain('died');
     await logIn(next);
     await keyspan.clearFaults();

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { KMS } from '@aws-sdk/client-kms';
 import { expect, test } from 'vitest';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
-import { KeyStoreScene } from '../support/kms/key-store-scene.js';
+import { KeyStoreScene, KMS_PASSWORD } from '../support/kms/key-store-scene.js';
 import { awsEnvironment, sdkConfig } from '../support/kms/kms-client.js';
 import { XksProxy } from '../support/xks/xks-proxy.js';
 
@@ -24,6 +24,14 @@ test("a CloudHSM key store needs kmsuser's password, and works only while it is 
   await expect(scene.decrypt(ciphertext)).rejects.toMatchObject({
     name: 'KMSInvalidStateException',
   });
+});
+
+test('a kmsuser that is no crypto-user cannot connect a key store', async () => {
+  await using scene = await KeyStoreScene.open();
+  const store = await scene.create();
+  await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
+  await scene.asAdmin('UserCreate', { username: 'kmsuser', role: 'admin', password: KMS_PASSWORD });
+  expect(await scene.connect(store)).toBe('FAILED USER_NOT_FOUND');
 });
 
 test('an external key store hides the plaintext from its proxy, and needs the external key', async () => {

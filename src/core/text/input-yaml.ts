@@ -9,6 +9,9 @@ import type { YamlReply } from './yaml-worker.js';
 /** A no-break space outside comments: in the indentation, after punctuation, or at a line's end. */
 const MISPLACED_SPACE = /^(?:(?:[^#\n]*?[:,[{-])?? *(?=\u00a0)|[^#\n]*(?=\u00a0$))/m;
 
+/** As in a log. It is no YAML either, but that parser would take minutes to say so. */
+const JSON_LINES = /^\s*\{".*\}\s*\n\s*\{/;
+
 /**
  * Finds a no-break space that was probably meant as a plain one. YAML reads it as part of a string,
  * so the text may parse and still have the wrong structure.
@@ -36,6 +39,7 @@ export async function parseInputYaml(given: string, options: YamlOptions = {}): 
     try {
       return parseInputJson(text);
     } catch (error) {
+      if (JSON_LINES.test(text)) throw error;
       fault = error;
     }
   }

@@ -1,5 +1,5 @@
 // The library's own checks of names and aliases take quadratic time, so one pass here does both.
-import { isAlias, isMap, isNode, isPair, isScalar, isSeq, type Node } from 'yaml';
+import { isAlias, isMap, isNode, isPair, isScalar, isSeq, type Alias, type Node } from 'yaml';
 import { LIMITS } from '../limits.js';
 import { InputError, positionIn } from './input-text.js';
 
@@ -13,8 +13,14 @@ interface Expanded {
 /** An empty value costs time and memory too. */
 const VALUE_CHARS = 16;
 
-const UNDEFINED =
-  'no earlier anchor has the name of this alias. If * is part of a value, add quotes';
+const SHORT_NAME = /^[A-Za-z][\w-]{0,23}$/;
+const SECRET_FIELD = /(?:pin|password|secret|material)\w*"?:\s*$/i;
+
+/** A secret that begins with `*` and lacks its quotes looks like an alias, and is never shown. */
+function nameAlias({ source, range }: Alias, text: string): string {
+  const before = text.slice(0, range?.[0]).slice(-64);
+  return SHORT_NAME.test(source) && !SECRET_FIELD.test(before) ? `*${source}` : 'this alias';
+}
 
 /**
  * Replaces each alias in a document with the node that it stands for.
@@ -29,8 +35,12 @@ export function expandAliases(root: unknown, text: string, allowsDuplicates: boo
 
   function expand(node: unknown): Expanded {
     if (isAlias(node)) {
-      const found = anchors.get(node.source) ?? refuse(node, UNDEFINED);
-      return found === 'open' ? refuse(node, 'this alias is inside its own anchor') : found;
+      const found = anchors.get(node.source);
+      if (found === 'open')
+        return refuse(node, `${nameAlias(node, text)} is inside its own anchor`);
+      if (found) return found;
+      const problem = `no earlier anchor has the name of ${nameAlias(node, text)}`;
+      return refuse(node, `${problem}. If * is part of a value, add quotes`);
     }
     const anchor = isNode(node) ? node.anchor : undefined;
     if (anchor) anchors.set(anchor, 'open');

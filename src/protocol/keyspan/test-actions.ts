@@ -18,6 +18,8 @@ const undoStep = object({
   clockOffsetMs: optional(offset),
   restoreSnapshot: optional(name),
   deleteSnapshot: optional(name),
+  /** deletes the client certificates of the test's own account */
+  removeCertificates: optional(object({ account: name, accessKeyId: name })),
 });
 export type UndoStep = Partial<Infer<typeof undoStep>>;
 

@@ -122,6 +122,19 @@ test('a statement that fails only on a condition is named', () => {
   );
 });
 
+test.each([
+  ['Allow', 'StringEquals', true],
+  ['Deny', 'StringNotEquals', undefined],
+])('an %s names its key that does not exist', (Effect, operator, failsOnUnknownKey) => {
+  const Condition = { [operator]: { 'kms:ViaServise': 's3.eu-central-1.amazonaws.com' } };
+  const statement = { Effect, Principal: { AWS: ALICE }, Action: '*', Resource: '*', Condition };
+  const check = buildCheck({ caller: ALICE, policies: { 'resource-based policy': [statement] } });
+  const denial = explainDenial([check]);
+  for (const reason of [denial.reason, denial.reasonWithoutValues])
+    expect(reason).toContain('KMS has no such key; the nearest is kms:ViaService');
+  expect(denial.failsOnUnknownKey).toBe(failsOnUnknownKey);
+});
+
 test('wildcards and variables in the name of a resource match nothing else', () => {
   const object = (name: string) => ({
     caller: ALICE,

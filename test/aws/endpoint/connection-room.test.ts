@@ -72,3 +72,10 @@ test('a connection is refused with a status only while all others are in use', a
   held[0]!.end();
   expect(await ask(open())).toBe('200');
 });
+
+test('connections that never send anything make room too', async () => {
+  const { open } = await start();
+  for (let count = 0; count < MAX; count += 1) await once(open(), 'connect');
+  // the listener itself closes them only after ten seconds
+  await expect.poll(() => ask(open()), { timeout: 8_000, interval: 500 }).toBe('200');
+});

@@ -115,6 +115,22 @@ test.each(['run', 'check', 'drill'])('%s fails if only the root made requests', 
   expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('No request arrived as')]);
 });
 
+test('permissions names the role that a passing command has taken by itself', async () => {
+  const script = `eval "$(keyspan env --as role/app)"; ${ENCRYPT}`;
+  const { code, stderr } = await runScript('permissions', SEED, script);
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/give --as role\/(?:team\/)?app\./)]);
+  expect(stderr).not.toContain('did not pass');
+});
+
+test.each(['check', 'check --no-softhsm', 'check --cloudhsm', 'run --softhsm'])(
+  '%s gives a command that fails at once three lines of advice',
+  async (name) => {
+    const { stderr } = await runScript(name, SEED, 'false');
+    const [advice = ''] = stderr.split('The exit code');
+    expect(advice.trim().split('\n')).toHaveLength(3);
+  },
+);
+
 test('asking who the role is does not excuse doing all the work as the root', async () => {
   const ask = `curl -sf --aws-sigv4 aws:amz:us-east-1:sts "$AWS_ENDPOINT_URL" \
 -H "X-Amz-Security-Token: $AWS_SESSION_TOKEN" \

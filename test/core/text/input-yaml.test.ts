@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { parseInputYaml } from '../../../src/core/text/input-yaml.js';
 
 test.each(['a: [1]', '{"a": [1]}', '{a: [1]}'])('%j is parsed', async (text) => {
@@ -29,11 +29,21 @@ test('any number of values can share a nested anchor', async () => {
 });
 
 test.each([
-  ['a: 1\nb: [*c]', 'line 2, column 5: no earlier anchor'],
-  ['a: 1\nb: &b {c: [*b]}', 'line 2, column 12: this alias is inside its own anchor'],
+  ['a: 1\nb: [*c]', 'line 2, column 5: no earlier anchor has the name of *c.'],
+  ['pin: *hunter2', 'no earlier anchor has the name of this alias.'],
+  ['a: 1\nb: &b {c: [*b]}', 'line 2, column 12: *b is inside its own anchor'],
   ['a: &a 1\nb: {<<: *a}', '<< needs an object'],
   [`a0: &a0 1\n${repeat(70, (at) => `a${at + 1}: &a${at + 1} [*a${at}]`)}`, 'too many levels'],
   [`${repeat(20_000, (at) => `name${at}: 1`)}\nname7: 1`, 'line 20001, column 1: this name is'],
 ])('a faulty text is refused with its cause (%#)', async (text, message) => {
   await expect(parseInputYaml(text)).rejects.toThrow(message);
+});
+
+test('a log of JSON lines is refused without being read as YAML', async () => {
+  const onWorker = vi.fn();
+  process.on('worker', onWorker);
+  const log = repeat(200_000, (at) => `{"time":${at},"message":"a & b"}`);
+  await expect(parseInputYaml(log)).rejects.toThrow('line 2, column 1: there is text after');
+  process.off('worker', onWorker);
+  expect(onWorker).not.toHaveBeenCalled();
 });

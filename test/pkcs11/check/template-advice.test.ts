@@ -32,6 +32,11 @@ const generateAes = (attributes: Attributes) =>
   generate(CKM.AES_KEY_GEN, { VALUE_LEN: 32, ...attributes });
 const generateRsa = (bits: number, exponent: Buffer) =>
   generate(CKM.RSA_PKCS_KEY_PAIR_GEN, { MODULUS_BITS: bits, PUBLIC_EXPONENT: exponent }, {});
+const GENERIC_SECRET = {
+  CLASS: CKO.SECRET_KEY,
+  KEY_TYPE: CKK.GENERIC_SECRET,
+  VALUE: Buffer.alloc(32),
+};
 const certificate = { CLASS: CKO.CERTIFICATE, SUBJECT: Buffer.of(1), CERTIFICATE_TYPE: 0 };
 
 test.for([
@@ -53,6 +58,7 @@ test.for([
   ['name the curve', create({ CLASS: CKO.PUBLIC_KEY, KEY_TYPE: CKK.EC_EDWARDS })],
   ['Generate the key pair in the HSM', create({ CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.ML_DSA })],
   ['of the type CKK_AES', create({ CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.DES })],
+  ['set CKA_KEY_TYPE to CKK_AES', create({ ...GENERIC_SECRET, DECRYPT: true })],
   ['Import a public key', unwrap({ CLASS: CKO.PUBLIC_KEY, KEY_TYPE: CKK.RSA })],
   ['of the type CKK_EC or CKK_RSA', unwrap({ CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.DSA })],
 ] as const)('a refused template gets the advice "%s"', ([words, call]) => {
@@ -60,3 +66,15 @@ test.for([
   const advice = breaches.map((breach) => describeBreach(breach).advice);
   expect(advice).toContainEqual(expect.stringContaining(words));
 });
+
+test.for(['ENCRYPT', 'DECRYPT', 'WRAP', 'UNWRAP', 'SIGN', 'VERIFY', 'DERIVE'])(
+  'a template with CKA_%s is never said to have no use',
+  (use) => {
+    const listRules = (call: object): string[] =>
+      checkCreation({ ...call, rules, hasSameDefaults: false } as never).breaches.map(
+        ({ rule }) => rule,
+      );
+    expect(listRules(create({ ...GENERIC_SECRET, [use]: true }))).not.toContain('default-no-use');
+    expect(listRules(create(GENERIC_SECRET))).toContain('default-no-use');
+  },
+);

@@ -1,4 +1,5 @@
 // SoftHSM2 gives one return value for several causes. Each cause must get its own reason, or none.
+import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CURVES } from '../../../src/core/cryptography/curves.js';
@@ -70,6 +71,31 @@ const pss = (mgf: number, saltLength: number): P11Mechanism => ({
 const CBC_PAD = { type: CKM.AES_CBC_PAD, parameter: { kind: 'iv', iv: Buffer.alloc(16) } } as const;
 const BOTH = { [CKA.SENSITIVE]: true, [CKA.EXTRACTABLE]: true };
 const POINT = Buffer.alloc(65, 4);
+
+/** `template` would sort the attributes by their numbers. */
+const LOCKED_EARLY = [
+  ...template(SECRET),
+  { type: CKA.MODIFIABLE, value: false },
+  { type: CKA.SIGN, value: true },
+];
+const WITH_DATA = { kind: 'data', data: Buffer.alloc(16) } as const;
+
+function importPaddedRsa(): Promise<number> {
+  const jwk = generateKeyPairSync('rsa', { modulusLength: 1_024 }).privateKey.export({
+    format: 'jwk',
+  });
+  const [n, e, d] = [jwk.n, jwk.e, jwk.d].map((part) => Buffer.from(part, 'base64url'));
+  return user.client.create(
+    user.session,
+    template({
+      [CKA.CLASS]: CKO.PRIVATE_KEY,
+      [CKA.KEY_TYPE]: CKK.RSA,
+      [CKA.MODULUS]: Buffer.concat([Buffer.of(0), n]),
+      [CKA.PUBLIC_EXPONENT]: e,
+      [CKA.PRIVATE_EXPONENT]: d,
+    }),
+  );
+}
 
 test.for<readonly [string, () => Promise<unknown>, RegExp]>([
   [
@@ -149,6 +175,35 @@ test.for<readonly [string, () => Promise<unknown>, RegExp]>([
     'a good curve beside a wrong class',
     () => generatePair(CKM.EC_KEY_PAIR_GEN, P256, { [CKA.CLASS]: CKO.DATA }),
     /^CKA_CLASS is CKO_DATA.*private key/,
+  ],
+  [
+    'a derived key that is locked too early',
+    () => {
+      const mechanism = { type: CKM.AES_ECB_ENCRYPT_DATA, parameter: WITH_DATA };
+      const length = template({ [CKA.VALUE_LEN]: 16 });
+      return user.client.derive(user.session, mechanism, keys.aes, [...length, ...LOCKED_EARLY]);
+    },
+    /^SoftHSM2 refuses CKA_SIGN after CKA_MODIFIABLE=false/,
+  ],
+  [
+    'an unwrapped key that is locked too early',
+    async () => {
+      const mechanism = { type: CKM.AES_KEY_WRAP };
+      const wrapped = await wrap(mechanism.type, keys.aes, keys.aes);
+      return user.client.call('C_UnwrapKey', [
+        user.session,
+        mechanism,
+        keys.aes,
+        wrapped,
+        LOCKED_EARLY,
+      ]);
+    },
+    /^SoftHSM2 refuses CKA_SIGN after CKA_MODIFIABLE=false/,
+  ],
+  [
+    'PSS with a modulus that begins with a zero',
+    async () => sign(pss(2, 32), await importPaddedRsa(), 32),
+    /^CKA_MODULUS of .* begins with a zero byte/,
   ],
   ['a key that is sensitive already', () => change(BOTH, BOTH), /^CKA_SENSITIVE/],
   [

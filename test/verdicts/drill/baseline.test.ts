@@ -66,3 +66,16 @@ test.each([
   const hitPlace = { name: 'Sign with alias/a in job', isOnlyPlaceAt: (nth) => nth === 3 };
   expect(readDrillBaseline(path)({ ...failed, hitPlace })).toBe(isAccepted);
 });
+
+test("a plain drill's baseline accepts a failure only at the places that it lists", () => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const places = ['a in job', 'b in job', 'a in worker'].map((end) => `Sign with alias/${end}`);
+  const failed = { ...row('kms:Sign', 'failed'), injected: { call: 'kms:Sign', nth: 1 } };
+  const hitPlaces = places.map((name) => ({ name, isOnlyPlaceAt: () => true }));
+  for (const place of places) {
+    writeFileSync(path, JSON.stringify({ version: 1, rows: [{ ...failed, place }] }));
+    const accepts = readDrillBaseline(path);
+    const accepted = hitPlaces.filter((hitPlace) => accepts({ ...failed, hitPlace }));
+    expect(accepted.map(({ name }) => name)).toEqual([place]);
+  }
+});

@@ -1,6 +1,10 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { monotonic } from '../../../core/clock.js';
 import { LIMITS } from '../../../core/limits.js';
+
+/** A new connection's first request may be on its way for this long. */
+const FIRST_REQUEST_MS = 1_000;
 
 /** A TLS socket and the one below it have the same ends. */
 const identify = (socket: Socket): string =>
@@ -12,8 +16,8 @@ const identify = (socket: Socket): string =>
  */
 export class ConnectionRoom {
   readonly #counted = new Map<string, Socket>();
-  /** those that wait for a further request, beginning with the one that has waited longest */
-  readonly #idle = new Map<Socket, { readonly bytesRead: number }>();
+  /** those that wait for a request, beginning with the one that has waited longest */
+  readonly #idle = new Map<Socket, { readonly bytesRead: number; readonly fromMs: number }>();
   /** those for which there was no room */
   readonly #surplus = new WeakSet<Socket>();
   readonly #lastResponses = new WeakMap<Socket, ServerResponse>();
@@ -26,6 +30,7 @@ export class ConnectionRoom {
       this.#idle.delete(socket);
       if (this.#counted.get(id) === socket) this.#counted.delete(id);
     });
+    this.#idle.set(socket, { bytesRead: 0, fromMs: monotonic() + FIRST_REQUEST_MS });
     const excess = this.#counted.size - LIMITS.aws_connections_max;
     if (excess <= 0 || this.#closeIdle()) return;
     if (excess > LIMITS.aws_surplus_connections_max) socket.destroy();
@@ -41,7 +46,7 @@ export class ConnectionRoom {
     this.#idle.delete(counted);
     response.once('finish', () => {
       const isIdle = this.#lastResponses.get(socket) === response && !counted.destroyed;
-      if (isIdle) this.#idle.set(counted, { bytesRead: counted.bytesRead });
+      if (isIdle) this.#idle.set(counted, { bytesRead: counted.bytesRead, fromMs: 0 });
     });
     return !this.#surplus.has(counted);
   }
@@ -58,9 +63,9 @@ export class ConnectionRoom {
   }
 
   #closeIdle(): boolean {
-    for (const [socket, { bytesRead }] of this.#idle) {
+    for (const [socket, { bytesRead, fromMs }] of this.#idle) {
       // its next request has begun to arrive
-      if (socket.bytesRead > bytesRead) continue;
+      if (socket.bytesRead > bytesRead || monotonic() < fromMs) continue;
       this.release(socket);
       socket.destroy();
       return true;

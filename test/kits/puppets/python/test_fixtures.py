@@ -71,7 +71,7 @@ def late_request(keyspan):
 
 
 def test_has_a_fault_that_fires_in_teardown(late_request, keyspan):
-    keyspan.fault(action="kms:ListKeys", delay=1)
+    keyspan.fault(action="kms:ListKeys", delay="1ms")
 
 
 def test_keeps_its_own_error_in_a_block(keyspan_session):

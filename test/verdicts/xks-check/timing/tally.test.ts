@@ -20,6 +20,7 @@ interface Machine {
 function simulate(
   { periodMs, stallMs }: Machine,
   answerMs: (turn: number) => number,
+  failsInStalls = false,
 ): Promise<Tally> {
   const stalls = new Stalls();
   for (let endMs = periodMs; endMs < 60_000; endMs += periodMs)
@@ -30,6 +31,7 @@ function simulate(
   const send = (): TimedRequest => {
     const beganMs = (turn += 1) * GAP_MS;
     const ms = resume(resume(beganMs) + answerMs(turn)) - beganMs;
+    if (failsInStalls && resume(beganMs) > beganMs) return { beganMs, ms, result: 'error' };
     return { beganMs, ms, result: ms > 250 ? 'late' : 'answered' };
   };
   return measure(async () => Array.from({ length: TURNS }, send), { stalls });
@@ -49,6 +51,12 @@ describe.each(BUSY)('with a stall of $stallMs ms in every $periodMs ms', (machin
     expect(isOverloaded(tally)).toBe(false);
     expect(tally.times.length).toBeGreaterThanOrEqual(TURNS);
     expect(tally.dropped).toBeGreaterThan(0);
+  });
+
+  test("a stall excuses late answers, but not the proxy's errors", async () => {
+    const tally = await simulate(machine, () => 2, true);
+    expect(tally.errors).toBeGreaterThan(0);
+    expect(isOverloaded(tally)).toBe(true);
   });
 });
 
