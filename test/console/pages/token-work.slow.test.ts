@@ -74,7 +74,10 @@ test("a token shows a key's attributes, and asks again for a PIN that has change
   await tab.button('salaries').click();
   await tab.sees('CKA_ENCRYPT', tab.page.locator('.details > div', { hasText: /^True/ }));
   await tab.sees('CKA_LOCAL', tab.page.locator('.details > div', { hasText: /^False/ }));
+  // another client's request must not make the page read the token again, which closes the row
+  await fixture.operate('KmsCall', { action: 'GenerateRandom', params: { NumberOfBytes: 1 } });
   await tab.expectAccessible();
+  expect(await tab.button('salaries').getAttribute('aria-expanded')).toBe('true');
   const { serial } = token;
   await fixture.operate('TokenChangePin', { serial, role: 'user', pin: PIN, newPin: NEW_PIN });
   await tab.button('Refresh').click();

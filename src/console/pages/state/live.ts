@@ -35,10 +35,12 @@ export const installation = select(({ state, version, home, account, region }) =
 }));
 
 const clusterStates = select((latest) =>
-  latest.clusters.map(({ hsms, ...cluster }) => ({
-    ...cluster,
-    hsms: hsms.map(({ id, az, state }) => ({ id, az, state })),
-  })),
+  latest.clusters.map(
+    ({ hsms, traffic: _traffic, requests: _requests, failovers: _failovers, ...cluster }) => ({
+      ...cluster,
+      hsms: hsms.map(({ id, az, state }) => ({ id, az, state })),
+    }),
+  ),
 );
 /** The clusters without their measurements. */
 export const clusters = computed(() => clusterStates.value ?? []);
