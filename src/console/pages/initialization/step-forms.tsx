@@ -7,7 +7,7 @@ import { Choice, TextArea, TextField, useField } from '../components/fields.js';
 import type { Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
 import { link } from '../state/route.js';
-import { checkNewPassword } from '../users/user-rules.js';
+import { NewPasswordField } from '../users/new-password-field.js';
 import * as actions from './step-actions.js';
 
 export function CreateClusterForm() {
@@ -133,13 +133,7 @@ export function ActivateForm({ cluster }: { cluster: Cluster }) {
       action={actions.activateCluster(cluster, password.value)}
     >
       <div class="fields">
-        <TextField
-          label="Password for the admin, 8 to 32 characters"
-          type="password"
-          required
-          problem={checkNewPassword(password.value)}
-          {...password}
-        />
+        <NewPasswordField label="Password for the admin, 8 to 32 characters" {...password} />
         <TextField
           label="The same password again"
           type="password"

@@ -8,7 +8,7 @@ import { clusters, frame, type Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
-import { checkNewPassword } from '../users/user-rules.js';
+import { NewPasswordField } from '../users/new-password-field.js';
 import { useProxyFields } from './proxy-fields.js';
 import { createExternalStore, createStoreOnCluster } from './store-actions.js';
 
@@ -74,13 +74,7 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
         {needsUser && (
           <TextField label="Password of the admin" type="password" required {...admin} />
         )}
-        <TextField
-          label="Password of kmsuser"
-          type="password"
-          required
-          problem={needsUser && checkNewPassword(kmsuser.value)}
-          {...kmsuser}
-        />
+        <NewPasswordField label="Password of kmsuser" isExisting={!needsUser} {...kmsuser} />
       </div>
       {needsUser && <p class="muted">This also creates kmsuser, the user that KMS logs in as.</p>}
       {needsUser && <AdminHint cluster={cluster.id} />}

@@ -19,7 +19,7 @@ import { clusters } from '../state/live.js';
 import { link } from '../state/route.js';
 import { AdminHint } from '../users/admin-hint.js';
 import { ADMIN_PASSWORD, blameAdminPassword } from '../users/user-actions.js';
-import { checkNewPassword } from '../users/user-rules.js';
+import { NewPasswordField } from '../users/new-password-field.js';
 import { useProxyFields } from './proxy-fields.js';
 import {
   changeKmsUser,
@@ -95,13 +95,7 @@ function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change
     >
       <div class="fields">
         <TextField label={ADMIN_PASSWORD} type="password" required {...admin} />
-        <TextField
-          label="New password of kmsuser"
-          type="password"
-          required
-          problem={checkNewPassword(kmsuser.value)}
-          {...kmsuser}
-        />
+        <NewPasswordField label="New password of kmsuser" {...kmsuser} />
       </div>
       <AdminHint cluster={store.cluster ?? ''} />
     </ActionForm>

@@ -8,6 +8,7 @@ import { explainMtls } from '../state/callers.js';
 import { blameFields, type Action } from '../state/actions.js';
 import type { Cluster } from '../state/live.js';
 import { AdminHint } from './admin-hint.js';
+import { NewPasswordField } from './new-password-field.js';
 import {
   ADMIN_PASSWORD,
   blameAdminPassword,
@@ -15,7 +16,7 @@ import {
   deleteUser,
   type Admin,
 } from './user-actions.js';
-import { checkNewPassword, checkUserName } from './user-rules.js';
+import { checkUserName } from './user-rules.js';
 
 export interface FormProps {
   readonly cluster: Cluster;
@@ -47,13 +48,7 @@ export function CreateUser({ existing, ...props }: FormProps & { existing?: CliU
           <TextField label="Name" required problem={checkUserName(user.username)} {...name} />
         )}
         {!existing && <Choice label="Role" choices={['crypto-user', 'admin']} {...role} />}
-        <TextField
-          label="Password"
-          type="password"
-          required
-          problem={checkNewPassword(password.value)}
-          {...password}
-        />
+        <NewPasswordField label="Password" {...password} />
       </AdminForm>
     </Panel>
   );
@@ -71,13 +66,7 @@ export function ChangePassword({ target, ...props }: FormProps & { target: CliUs
         }
         onDone={() => password.onInput('')}
       >
-        <TextField
-          label="New password"
-          type="password"
-          required
-          problem={checkNewPassword(password.value)}
-          {...password}
-        />
+        <NewPasswordField label="New password" {...password} />
       </AdminForm>
     </Panel>
   );
