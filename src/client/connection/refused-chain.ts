@@ -32,8 +32,8 @@ export class PeerChain {
     const [first] = faults;
     if (!first) return error;
     // a new certificate of a CA is of no use if the cluster's own is refused too
-    const sentences = [...faults.map(({ text }) => text), CHAIN_REMEDIES[first.role]];
-    const message = `${error.message}. ${sentences.join(' ')}`;
+    const messages = [...faults.map(({ text }) => text), CHAIN_REMEDIES[first.role]];
+    const message = `${error.message}. ${messages.join(' ')}`;
     return Object.assign(new Error(message, { cause: error }), { code: error.code });
   }
 

@@ -7,7 +7,7 @@ export type ChainRole = 'cluster' | 'ca';
 
 export interface ChainFault {
   readonly role: ChainRole;
-  /** a sentence that names the certificate and its extensions */
+  /** a message that names the certificate and its extensions */
   readonly text: string;
 }
 

@@ -54,10 +54,10 @@ function* judgeExtensions(given: Case): Iterable<Issue> {
   // some client has connected to a cluster that has been activated
   const isFault = given.cluster.State.includes('INITIALIZE');
   for (const role of new Set(faults.map((fault) => fault.role))) {
-    const sentences = faults.filter((fault) => fault.role === role).map(({ text }) => text);
+    const messages = faults.filter((fault) => fault.role === role).map(({ text }) => text);
     yield {
       about: SUBJECTS[role],
-      text: sentences.join(' '),
+      text: messages.join(' '),
       isFault,
       repair: (plan) => repairExtensions(plan, role),
     };

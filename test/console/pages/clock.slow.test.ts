@@ -18,7 +18,7 @@ async function advance(days: string): Promise<void> {
   await suite.tab.button('Advance the clock').click();
 }
 
-test('a huge amount gets a sentence beside its field', async () => {
+test('a huge amount gets a message beside its field', async () => {
   const { tab } = suite;
   await tab.go('clock');
   await advance('99999999999999999999999');

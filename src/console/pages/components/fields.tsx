@@ -29,7 +29,7 @@ interface FieldProps extends Bound {
   readonly label: string;
   readonly placeholder?: string;
   readonly required?: boolean;
-  /** a sentence that says what is wrong with the value. The field's form is then not sent */
+  /** a message that says what is wrong with the value. The field's form is then not sent */
   readonly problem?: string | false | undefined;
 }
 

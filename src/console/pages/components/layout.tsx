@@ -72,12 +72,12 @@ export const Notice = (props: { tone: Tone; role?: 'alert' | 'status'; children:
 export function formatError({ code, message }: ApiError): string {
   const given = message === '' || message === code ? 'The request was refused.' : message;
   const text = code === 'ValidationException' ? given.replace(/^[A-Z]\w+: /, '') : given;
-  const sentence = text.replace(
+  const capitalized = text.replace(
     /^(?:an?|no|the|there|this) /,
     (word) => word.charAt(0).toUpperCase() + word.slice(1),
   );
   const isInternal = /^(?:Keyspan|Hsm|Vault|Store|Validation|InternalFailure)/.test(code);
-  return isInternal ? sentence : `${sentence} (${code})`;
+  return isInternal ? capitalized : `${capitalized} (${code})`;
 }
 
 /** Shows nothing without an error. */

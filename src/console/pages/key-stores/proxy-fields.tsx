@@ -64,8 +64,8 @@ export function useProxyFields(
     secret: secret.value,
   };
   const check = (name: keyof Proxy) => {
-    const [pattern, sentence] = RULES[name];
-    return { problem: proxy[name] !== '' && !pattern.test(proxy[name]) && sentence };
+    const [pattern, message] = RULES[name];
+    return { problem: proxy[name] !== '' && !pattern.test(proxy[name]) && message };
   };
   const fields = (
     <>

@@ -37,8 +37,8 @@ export function inOrder(...requests: readonly Request[]): Request {
   return { ...defineAction(commands.join(' &&\n'), 'InOrder', { steps }), steps };
 }
 
-/** A field's label, and a sentence to show there in place of the daemon's message. */
-type Blame = readonly [label: string, sentence?: string];
+/** A field's label, and a message to show there in place of the daemon's. */
+type Blame = readonly [label: string, message?: string];
 
 /**
  * Shows an action's errors beside the fields that have caused them.
@@ -51,9 +51,8 @@ export const blameFields = <T>(
   ...action,
   run: () =>
     action.run().catch((error: ApiError) => {
-      const { code, message } = error;
-      const [label, sentence = message] = fields[code] ?? [];
-      throw label === undefined ? error : new ApiError(code, sentence, label);
+      const [label, message = error.message] = fields[error.code] ?? [];
+      throw label === undefined ? error : new ApiError(error.code, message, label);
     }),
 });
 

@@ -1,4 +1,4 @@
-// What CloudHSM's CLI allows, as sentences for the fields. An empty field has no problem yet.
+// What CloudHSM's CLI allows, as messages for the fields. An empty field has no problem yet.
 import { CLIENT_LIMITS } from '../../../core/limits/clients.js';
 import { HSM_LIMITS } from '../../../core/limits/hsm.js';
 
