@@ -24,7 +24,9 @@ await_hsms() {
   read_cluster
 }
 # Prints an active HSM without which the cluster still has active HSMs in two zones, or nothing.
-find_spare_hsm() { field '[.Hsms[]? | select(.State == "ACTIVE")] | select(length > 2) | group_by(.AvailabilityZone) | max_by(length)[-1].HsmId'; }
+find_spare_hsm() {
+  field '[.Hsms[]? | select(.State == "ACTIVE")] | select(length > 2) | group_by(.AvailabilityZone) | max_by(length)[-1].HsmId'
+}
 explain_quota() {
   local id
   read_cluster

@@ -99,4 +99,6 @@ password() {
   printf '%s\n' "${!variable}"
 }
 # password_option PASSWORD: for a line of an interactive session, where the list of processes does not show it
-password_option() { if needs_quoting "$1"; then echo "--password='${1//\'/\'\\\'\'}'"; else echo "--password $1"; fi; }
+password_option() {
+  if needs_quoting "$1"; then echo "--password='${1//\'/\'\\\'\'}'"; else echo "--password $1"; fi
+}

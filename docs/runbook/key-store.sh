@@ -8,6 +8,7 @@ find_store() {
 }
 store_field() { jq -r "$1" "$WORK/store"; }
 store_state() { store_field .ConnectionState; }
+has_store() { [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]]; }
 
 # KMS is eventually consistent, so a description can show an earlier state. These files in $WORK hold what the script knows better:
 #   sent-ACTION      the results of the requests that have or may have changed the store

@@ -151,6 +151,12 @@ need_store() {
   step "describing $STORE"
   read_store
 }
+need_store_on_either_cluster() {
+  need_both_clusters
+  await_store
+  [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until the stage move has connected it."
+  has_store || on "$NEW_CLUSTER" has_store || fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER."
+}
 note_copying() {
   if [[ -n $SOURCE_ADMIN ]]; then note_result proved "$SOURCE_ADMIN can log in to $CLUSTER, and list its keys"; fi
   if [[ -s $WORK/failed-copies ]]; then
@@ -195,14 +201,9 @@ summarize_preparation() {
 stage_prepare() {
   need_store
   OLD_CLUSTER=${CLUSTER:-}
-  need_both_clusters
-  await_store
-  [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until the stage move has connected it."
-  case $(store_field .CloudHsmClusterId) in
-    "$NEW_CLUSTER") echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return 0 ;;
-    "$CLUSTER") rm -f "$WORK"/{proved,untested} ;;
-    *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
-  esac
+  need_store_on_either_cluster
+  if on "$NEW_CLUSTER" has_store; then echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return 0; fi
+  rm -f "$WORK"/{proved,untested}
   prepare_move
   summarize_preparation
 }
@@ -210,14 +211,8 @@ stage_move() {
   need_store
   OLD_CLUSTER=${CLUSTER:-}
   if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited && touch "$WORK/disconnected"; fi
-  need_both_clusters
-  await_store
-  [[ $(store_state) == CONNECTED ]] || echo "$STORE is $(store_state). None of its keys works until this stage has connected it."
-  case $(store_field .CloudHsmClusterId) in
-    "$NEW_CLUSTER") OUTAGE=inherited ;;
-    "$CLUSTER") switch_store ;;
-    *) fail "$STORE uses neither $CLUSTER nor $NEW_CLUSTER." ;;
-  esac
+  need_store_on_either_cluster
+  if has_store; then switch_store; else OUTAGE=inherited; fi
   on "$NEW_CLUSTER" connect_store
   OUTAGE=''
   rm -f "disconnected-$STORE"

@@ -55,5 +55,5 @@ stage_recover() {
   copy_lost_keys
   [[ -n ${STORE:-} ]] || return 0
   step "trying the keys of $STORE"
-  if [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]]; then compare --try "$CLUSTER" "$STORE"; else echo 'Now repeat the stage move.'; fi
+  if has_store; then compare --try "$CLUSTER" "$STORE"; else echo 'Now repeat the stage move.'; fi
 }

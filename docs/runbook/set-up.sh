@@ -208,7 +208,7 @@ stage_store() {
       --trust-anchor-certificate "file://$CLUSTER_CA" --key-store-password "file://$WORK/kmsuser" > /dev/null
     find_store CustomKeyStoreName "$STORE_NAME" || fail "KMS does not list $STORE_NAME yet. Repeat the stage."
   fi
-  [[ $(store_field .CloudHsmClusterId) == "$CLUSTER" ]] || fail "The key store $STORE_NAME exists, but does not use $CLUSTER."
+  has_store || fail "The key store $STORE_NAME exists, but does not use $CLUSTER."
   STORE=$(store_field .CustomKeyStoreId)
   grep -qs ^cks- store-id || claim store-id
   remember store-id "$STORE"
