@@ -13,7 +13,7 @@ beforeAll(() => void ({ tab } = suite));
 const readStorage = (): Promise<string> =>
   tab.page.evaluate('JSON.stringify([sessionStorage, localStorage])');
 
-/** The sentence that is attached to a field as its error. */
+/** The message that is attached to a field as its error. */
 const problemOf = (label: string) =>
   expect.poll(
     async () => {
@@ -106,6 +106,20 @@ test("a result goes when its request is repeated, and Access names the key's sta
   await tab.sees('is disabled.', tab.panel('Decision'));
 });
 
+test('Access keeps its fields after a visit to another page through the navigation', async () => {
+  const typed = { Principal: 'role/billing', Action: 'kms:Encrypt', Key: 'orders' };
+  const navigate = async (name: string): Promise<void> => {
+    await tab.page.locator('.sidebar').getByRole('link', { name, exact: true }).click();
+    await tab.page.getByRole('heading', { level: 1, name, exact: true }).waitFor();
+  };
+  await tab.go('access');
+  for (const [label, text] of Object.entries(typed)) await tab.field(label).fill(text);
+  await navigate('Clock');
+  await navigate('Access');
+  const values = Object.keys(typed).map((label) => tab.field(label).inputValue());
+  expect(await Promise.all(values)).toEqual(Object.values(typed));
+});
+
 test('a draft survives another page until it is sent, but a password does not', async () => {
   const openForm = async (): Promise<void> => {
     await tab.go('users');
@@ -141,13 +155,13 @@ test.each([
   ['URI path', 'kms/xks/v1', 'begins with /'],
   ['Access key id', 'akid', 'A to Z, and 2 to 7'],
   ['Secret access key', `${'a'.repeat(43)} `, 'no spaces'],
-])('the field %s says what it allows', async (label, text, sentence) => {
+])('the field %s says what it allows', async (label, text, message) => {
   await tab.go('keys');
   await tab.go('key-stores');
   await tab.button('New key store').click();
   await tab.field('Kind').selectOption('external');
   await tab.field(label).fill(text);
-  await problemOf(label).toContain(sentence);
+  await problemOf(label).toContain(message);
 });
 
 test('C copies the command that the bar shows', async () => {

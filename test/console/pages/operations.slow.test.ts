@@ -235,14 +235,17 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     await tab.go('key-stores');
     await follow('theirs');
     await tab.expectAccessible();
-    const { CustomKeyStores } = await scene.kms.describeCustomKeyStores({
-      CustomKeyStoreName: 'theirs',
-    });
-    const id = CustomKeyStores[0].CustomKeyStoreId;
+    const findStore = async () =>
+      (await scene.operate('Status')).keyStores?.find(({ name }) => name === 'theirs');
     const wrong = { AccessKeyId: 'A'.repeat(20), RawSecretAccessKey: 'A'.repeat(43) };
-    const update = { CustomKeyStoreId: id, XksProxyAuthenticationCredential: wrong };
-    await expect(scene.kms.updateCustomKeyStore(update)).rejects.toThrow(/credential/i);
-    expect(JSON.stringify(await scene.operate('Status'))).not.toContain('UNAVAILABLE');
+    const params = {
+      CustomKeyStoreId: (await findStore())?.id,
+      XksProxyAuthenticationCredential: wrong,
+    };
+    await expect(
+      scene.operate('KmsCall', { action: 'UpdateCustomKeyStore', params }),
+    ).rejects.toThrow(refused('XksProxyIncorrectAuthenticationCredentialException'));
+    expect((await findStore())?.health?.state).toBe('ACTIVE');
     await tab.button('New credential').click();
     await issue();
     await tab.expectAccessible();

@@ -38,7 +38,9 @@ test('an error counts for the cluster that its request names, and its name stays
   // the second is refused before its parameters have been read
   for (const pem of ['a', '?']) {
     const claim = { ClusterId: cluster, SignedCert: pem, TrustAnchor: pem };
-    await expect(new CloudHSMV2(config).initializeCluster(claim)).rejects.toThrow(/\w/);
+    await expect(new CloudHSMV2(config).initializeCluster(claim)).rejects.toMatchObject({
+      name: 'CloudHsmInvalidRequestException',
+    });
   }
   await expect.poll(() => errors.innerText()).toMatch(/^2\s/);
   await tab.sees('CloudHsmInvalidRequestException', tab.panel('Requests'));
@@ -99,4 +101,29 @@ test("an object gives its key's reason when the key store's HSMs are killed", as
   await tab.sees(trouble.reason, tab.panel('KMS key'));
   await tab.sees('No HSM that is in service', tab.panel('HSMs'));
   await tab.expectAccessible();
+});
+
+test('a lone HSM cannot be wiped, and its removal promises a backup only while it runs', async () => {
+  const { tab, scene } = suite;
+  const { id } = await scene.json('keyspan cluster create --initialize --hsms 1 --json');
+  const { clusters } = await scene.json('keyspan status --json');
+  const hsm = clusters.find((other) => other.id === id).hsms[0].id;
+  const readQuestion = async (): Promise<string> => {
+    await tab.button(`Remove ${hsm}`).click();
+    const question = await tab.page.getByRole('dialog').innerText();
+    await tab.button('Cancel').click();
+    return question;
+  };
+  await tab.go(`cluster?id=${id}`);
+  await tab.sees('ACTIVE', tab.page.getByRole('article', { name: hsm }));
+  const wipe = tab.button(`Wipe ${hsm}`);
+  expect.soft(await wipe.getAttribute('aria-description')).toContain('No other HSM');
+  expect.soft(await wipe.isDisabled()).toBe(true);
+  expect(await readQuestion()).toContain('a backup, which is taken now');
+
+  await run(`keyspan hsm kill ${hsm}`);
+  await tab.button(`Start ${hsm}`).waitFor();
+  const question = await readQuestion();
+  expect(question).not.toContain('taken now');
+  expect(question).toContain('No HSM is in service to take a last backup');
 });

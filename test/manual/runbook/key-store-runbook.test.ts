@@ -121,6 +121,16 @@ test.each(['key-store-runbook.sh', 'compare-clusters.sh'])('%s asks for its fold
   expect(runBash([copy, 'move'], {})).toEqual({ status: 2, stderr, files: [] });
 });
 
+test('the comparison leaves a key-trials.json from elsewhere alone', () => {
+  const cwd = temporaryDirectory();
+  const file = join(cwd, 'key-trials.json');
+  writeFileSync(file, 'mine');
+  const outcome = runBash([packageFile('docs/compare-clusters.sh'), '--try', CLUSTER], {}, cwd);
+  const stderr = expect.stringContaining('Move yours away.');
+  expect(outcome).toEqual({ status: 2, stderr, files: ['key-trials.json'] });
+  expect(readFileSync(file, 'utf8')).toBe('mine');
+});
+
 // The store is reconnected in a trap, where bash 5.0 and earlier would return the trap's status.
 test('every return names its status', () => {
   const parts = readdirSync(packageFile('docs/runbook')).filter(

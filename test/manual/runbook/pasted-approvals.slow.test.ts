@@ -29,6 +29,11 @@ test('an admin brings the public half of a key, and other files stay', MANY_STEP
     mkdir elsewhere; openssl genrsa -out elsewhere/dave.key 2048
     openssl pkey -in elsewhere/dave.key -pubout -out dave.pub`);
 
+  await rehearsal.shell('openssl genrsa -out admin.key 2048; cp dave.pub admin.pub');
+  const mismatch = saying(2, 'admin.key is not the key of admin.pub');
+  expect(await rehearsal.runStages('admins')).toMatchObject(mismatch);
+  await rehearsal.shell('rm admin.pub');
+
   const terminal = startAtTerminal(rehearsal, 'admins');
   // each HSM has a token of its own
   for (let answered = 0; ; answered += 1) {

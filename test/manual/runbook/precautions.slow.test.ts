@@ -69,12 +69,22 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
     }
   });
 
-  await step('the printed commands sign the CSR, and cause a backup', async () => {
+  Object.assign(rehearsal.env, { STORE_NAME: 'shop', KEYS: 'orders' });
+  await step('the printed command signs the CSR, and files from elsewhere stay', async () => {
     await rehearsal.shell(signing);
-    const built = await rehearsal.runStages('cluster store keys', {
-      STORE_NAME: 'shop',
-      KEYS: 'orders',
-    });
+    for (const [stages, file] of [
+      ['cluster store', 'store-id'],
+      ['store keys', 'creating-orders'],
+    ] as const) {
+      await rehearsal.shell(`echo mine > ${file}`);
+      expect.soft(await rehearsal.runStages(stages)).toMatchObject(saying(2, `must write ${file}`));
+      expect.soft(rehearsal.read(file)).toBe('mine');
+      await rehearsal.shell(`rm ${file}`);
+    }
+  });
+
+  await step('the printed command causes a backup', async () => {
+    const built = await rehearsal.runStages('keys');
     expect(built).toMatchObject(saying(0, 'No backup has'));
     const listBackups = async () =>
       (await rehearsal.run('backup list'))

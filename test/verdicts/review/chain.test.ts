@@ -1,5 +1,6 @@
-// The remedy for certificates that cannot initialize a cluster depends on what is wrong with them.
+// What the review says about the certificates that are given for a cluster's initialization.
 import { expect, test } from 'vitest';
+import type { Review } from '../../../src/protocol/cloudhsm/review.js';
 import { CA, OpensslAuthorities } from '../../support/cryptography/openssl-authorities.js';
 import { review, withCluster } from '../../support/review/saved-outputs.js';
 
@@ -11,22 +12,27 @@ function createCertificates() {
     issuing: authorities.certify('issuing', { extensions: CA, issuer: 'middle' }),
     cluster: authorities.certify('cluster', { issuer: 'issuing' }),
     other: authorities.certify('other', { issuer: 'issuing' }),
+    constrained: authorities.certify('constrained', {
+      extensions: [...CA, 'nameConstraints=critical,permitted;DNS:example.com'],
+    }),
+    belowConstrained: authorities.certify('below', { keyOf: 'cluster', issuer: 'constrained' }),
     csr: authorities.openssl('req', '-new', '-key', 'cluster.key', '-subj', '/CN=cluster'),
   };
 }
 const PEM = createCertificates();
 
-async function findRemedy(signed: string, anchors: string): Promise<string | undefined> {
+function reviewClaim(signed: string, anchors: string): Promise<Review> {
   const trustAnchor = anchors
     .split(' ')
     .map((name) => PEM[name])
     .join('');
   const cluster = withCluster({ State: 'UNINITIALIZED', Certificates: { ClusterCsr: PEM.csr } });
   const certificates = { signedCert: PEM[signed], trustAnchor };
-  const { findings } = await review(
-    { ...cluster, backups: undefined },
-    { certificates, atMs: Date.now() },
-  );
+  return review({ ...cluster, backups: undefined }, { certificates, atMs: Date.now() });
+}
+
+async function findRemedy(signed: string, anchors: string): Promise<string | undefined> {
+  const { findings } = await reviewClaim(signed, anchors);
   return findings.find(({ rule }) => rule === 'invalid-claim')?.remedy;
 }
 
@@ -48,4 +54,21 @@ test.each([
 
 test('a certificate for another key must be signed again, whatever its chain', async () => {
   expect(await findRemedy('other', 'root')).toContain('Sign the CSR');
+});
+
+test.each([
+  ['belowConstrained', 'constrained', expect.stringContaining('Name Constraints were not checked')],
+  ['cluster', 'issuing middle root', undefined],
+])('only Name Constraints get a caveat: %s with %s', async (signed, anchors, caveat) => {
+  const { rules } = await reviewClaim(signed, anchors);
+  const rule = rules.find(({ id }) => id === 'certificate-extensions');
+  expect([rule?.result, rule?.caveat]).toEqual(['passed', caveat]);
+});
+
+test('--trust-anchor is refused for a cluster that has no certificate yet', async () => {
+  const cluster = withCluster({ State: 'CREATE_IN_PROGRESS', Hsms: [] });
+  await expect(review(cluster, { certificates: { trustAnchor: PEM.root } })).rejects.toMatchObject({
+    code: 'KeyspanUsage',
+    message: expect.stringContaining('no certificate yet'),
+  });
 });
