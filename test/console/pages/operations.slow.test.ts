@@ -234,6 +234,7 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
 
     await tab.go('key-stores');
     await follow('theirs');
+    await tab.button('New credential').waitFor();
     await tab.expectAccessible();
     const findStore = async () =>
       (await scene.operate('Status')).keyStores?.find(({ name }) => name === 'theirs');
