@@ -15,8 +15,8 @@ import { parseIpAddress } from './text/addresses.js';
 
 /**
  * Writes X.509 certificates (RFC 5280), signed with P-256 or P-384 keys. A new installation needs
- * ten of them before it is ready. With `@peculiar/x509`, `keyspan run -- true` takes 150 ms or a fifth
- * longer on two cores, even if the library works while the HSMs start.
+ * ten of them before it is ready. With `@peculiar/x509`, `keyspan run -- true` takes 150 ms or a
+ * fifth longer on two cores, even if the library works while the HSMs start.
  */
 const BOOLEAN_TRUE = Buffer.of(0x01, 0x01, 0xff);
 const ECDSA_SHA256 = sequence(objectId('2a8648ce3d040302'));
