@@ -1,5 +1,5 @@
 // Bundles the startup code of each program into one file. Otherwise the daemon loads 120 modules
-// and 200 package files and an HSM loads 60, which took a quarter of the startup CPU time. The
+// and 200 package files and an HSM loads 60, which takes a quarter of the startup CPU time. The
 // bundles are CommonJS, which Node starts faster. Lazily loaded code goes into chunks next to the
 // bundle.
 import { execFileSync } from 'node:child_process';

@@ -225,7 +225,7 @@ export class CloudHsmConnector
     cluster: RunningCluster,
     { others, step }: KeyStoreCheck<CloudHsmLocation>,
   ): Promise<void> {
-    // earlier releases let a second key store join the family of a deleted cluster, and it may stay
+    // in an older home, a deleted cluster's family can have a second key store, which may stay
     const rivals = step === 'update' ? others.filter((other) => this.find(other)) : others;
     const related = await Promise.all(rivals.map((other) => this.#isRelated(cluster, other)));
     const taken = related.includes(true);

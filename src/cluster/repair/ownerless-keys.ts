@@ -7,8 +7,8 @@ import { queryAllHsms } from '../sessions/hsm-queries.js';
 import type { UserReader } from '../sessions/user-reader.js';
 
 /**
- * Lists the first live keys whose owner is a crypto-user on no HSM. Earlier releases left such a
- * key if its creation overlapped the deletion of its owner, or a restore.
+ * Lists the first live keys whose owner is a crypto-user on no HSM. A home of an earlier release
+ * may have such keys.
  */
 export async function findOwnerlessKeys(
   { members, ledger }: Pick<ServedState, 'members' | 'ledger'>,

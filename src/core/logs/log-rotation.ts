@@ -72,7 +72,7 @@ export function rotateFiles(paths: readonly string[]): void {
   });
 }
 
-/** The whole file, or only the last lines of one that grew without a limit in earlier releases. */
+/** The whole file, or only the last lines of an oversized one from an earlier release. */
 function readLines(path: string, size: number): Buffer {
   const max = LIMITS.log_file_max_bytes;
   const from = size > 2 * max ? size - max : 0;

@@ -214,9 +214,9 @@ async function ensureOwn(
 }
 
 /**
- * The HSMs of a copied home have the addresses of the original's, and Keyspan 0.3.0 could give the
- * default cluster those of existing HSMs. It is the default cluster that moves, because clients of
- * the others keep the addresses in their configuration.
+ * The HSMs of a copied home have the addresses of the original's, and in a home of 0.3.0 the
+ * default cluster may have those of other HSMs. It is the default cluster that moves, because
+ * clients of the others keep the addresses in their configuration.
  */
 async function separateAddresses(
   own: RunningCluster,

@@ -18,7 +18,7 @@ export function splitLabel(bytes: Uint8Array): { label: string; raw?: Uint8Array
 /** The label that users see and search for, with its control characters. */
 export function restoreLabel(label: string, { extra }: KeyObject): string {
   const raw = extra?.[CKA.LABEL];
-  // up to 0.2.0, a key that was given a new label kept the bytes of its old one
+  // a key that got a new label under 0.2.0 or earlier still has the bytes of its old one
   if (!raw || splitLabel(raw).label !== label) return label;
   return Buffer.from(raw).toString('utf8').slice(0, LABEL_MAX_CHARS);
 }

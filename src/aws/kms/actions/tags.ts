@@ -33,7 +33,7 @@ export function readTags(given: KmsParams<'CreateKey'>['Tags'] = []): Tag[] {
 }
 
 /**
- * Seeded and stored tags are not checked, because older releases accepted any character.
+ * Seeded and stored tags are not checked, because older homes may have any character in them.
  * @throws TagException
  */
 export function checkTagCharacters(tags: readonly Tag[]): void {
