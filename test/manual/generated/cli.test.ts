@@ -53,21 +53,85 @@ function explain(input: Argument | Option): string {
     .join(' ');
 }
 
-const formatOption = (option: Option): string => `${quote(option.flags)}: ${explain(option)}`;
+/** An argument or an option, with the text that explains it. */
+interface Input {
+  readonly name: string;
+  readonly text: string;
+}
 
-/** A reader looks up one command, so an entry repeats the options that it shares with others. */
+const describeOption = (option: Option): Input => ({
+  name: quote(option.long),
+  text: `${quote(option.flags)}: ${explain(option)}`,
+});
+
+function describeArgument(argument: Argument): Input {
+  const name = quote(formatArgument(argument));
+  return { name, text: `${name}: ${explain(argument)}` };
+}
+
+const listInputs = (command: Command): Input[] => [
+  ...command.registeredArguments.filter(explain).map(describeArgument),
+  ...listOptions(command).map(describeOption),
+];
+
+const isAmong = (inputs: readonly Input[], input: Input): boolean =>
+  inputs.some(({ text }) => text === input.text);
+
+const STARTERS = ['run', 'check', 'drill', 'permissions', 'up', 'restart', 'kit'].flatMap(
+  findCommands,
+);
+
+/** The options that all of `STARTERS` have, as `up` explains them. */
+const START_OPTIONS = findCommands('up')
+  .flatMap(listOptions)
+  .filter(({ flags }) =>
+    STARTERS.every((command) => listOptions(command).some((option) => option.flags === flags)),
+  )
+  .map(describeOption);
+
+const listOtherInputs = (command: Command): Input[] =>
+  listInputs(command).filter(
+    (input) => !(STARTERS.includes(command) && isAmong(START_OPTIONS, input)),
+  );
+
+/**
+ * Finds the most common meaning of each name, if at least four commands have it.
+ * A `--home` that is deleted afterwards stays beside its command, as a warning.
+ */
+function findSharedInputs(): Input[] {
+  const inputs = listLeaves(program).flatMap(listOtherInputs);
+  const count = (input: Input): number => inputs.filter(({ text }) => text === input.text).length;
+  const common = inputs
+    .filter((input) => count(input) >= 4 && input.name !== quote('--home'))
+    .toSorted((first, second) => count(first) - count(second));
+  // of the entries with one name, a map keeps the last
+  const byName = new Map(common.map((input) => [input.name, input]));
+  return [...byName.values()].toSorted((first, second) => (first.name < second.name ? -1 : 1));
+}
+
+const SHARED_INPUTS = findSharedInputs();
+const START_LINK = '[start options](#start-options)';
+const SHARED_LINK = '[Shared](#shared-options)';
+
+const LISTS: Readonly<Record<string, readonly Input[]>> = {
+  'global options': program.options.filter(({ long }) => long !== '--version').map(describeOption),
+  'shared options': SHARED_INPUTS,
+  'start options': START_OPTIONS,
+};
+
+/** An entry explains only what the lists at the top of the page do not. */
 function formatCommand(command: Command): string[] {
-  const { registeredArguments: args } = command;
-  const usage = [formatPath(command), ...args.map(formatArgument)].join(' ');
+  const usage = [formatPath(command), ...command.registeredArguments.map(formatArgument)].join(' ');
   const title = `**${quote(usage)}**`;
   const loss = describeLoss(formatPath(command))?.replace(/\.$/, '');
   const texts = [command.description(), loss ?? []].flat();
   const description = texts.map((text) => capitalize(formatHelpText(text))).join(' ');
+  const inputs = listOtherInputs(command);
+  const shared = inputs.filter((input) => isAmong(SHARED_INPUTS, input));
   const items = [
-    ...args
-      .filter(explain)
-      .map((argument) => `${quote(formatArgument(argument))}: ${explain(argument)}`),
-    ...listOptions(command).map(formatOption),
+    ...(STARTERS.includes(command) ? [`All ${START_LINK}.`] : []),
+    ...inputs.filter((input) => !shared.includes(input)).map(({ text }) => text),
+    ...(shared.length > 0 ? [`${SHARED_LINK}: ${shared.map(({ name }) => name).join(', ')}.`] : []),
   ];
   return [
     `- ${wrap(`${title}: ${description}`, { indent: 2, columns: 134 })}`,
@@ -79,11 +143,8 @@ function formatCommand(command: Command): string[] {
 function generatePage(): { page: string; listed: string[] } {
   const listed: string[] = [];
   const page = fillSections(PAGE, (section) => {
-    if (section === 'shared options') {
-      return program.options
-        .filter(({ long }) => long !== '--version')
-        .map((option) => `- ${formatOption(option)}`);
-    }
+    const list = LISTS[section];
+    if (list) return list.map(({ text }) => `- ${wrap(text, { indent: 2, columns: 134 })}`);
     const names = section.split(' ');
     listed.push(...names);
     return names.flatMap(findCommands).flatMap(listLeaves).flatMap(formatCommand);
@@ -109,14 +170,20 @@ const toPlainText = (text: string): string =>
     .replaceAll(/\s+/g, ' ')
     .toLowerCase();
 
-test('the page gives the meaning of every option, under each command that has it', () => {
+test("the page gives the meaning of every option, in or through its command's entry", () => {
   const { page } = generatePage();
   const [introduction = ''] = page.split('\n## ');
+  const readSection = (heading: string): string =>
+    page.split('\n## ').find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  const sharedItems = readSection('Shared options').split(/^(?=- )/m);
   const entries = page.split(/^(?=- \*\*`|<!-- end)/m);
   const options = listCommands(program).flatMap((command) => {
     const title = new RegExp(`^- \\*\\*\`${formatPath(command)}(?:\`| [<[])`);
     const entry = entries.find((text) => title.test(text)) ?? '';
-    const text = toPlainText(introduction + entry);
+    const [, named = ''] = entry.split(SHARED_LINK);
+    const shared = sharedItems.filter((item) => named.includes(quote(/--[\w-]+/.exec(item)?.[0])));
+    const start = entry.includes(START_LINK) ? readSection('Start options') : '';
+    const text = toPlainText([introduction, entry, start, ...shared].join('\n'));
     return command.options
       .filter(({ hidden }) => !hidden)
       .map(({ flags, description }) => ({
