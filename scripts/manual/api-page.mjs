@@ -55,8 +55,7 @@ result.
 - If a subscription's listener throws, the exception reaches \`uncaughtException\`. The connection
   and the other listeners are not affected.
 - If a credential provider has not answered after 5 s, the client calls it again at growing
-  intervals, and takes the first answer. With \`connectTimeoutMs\`, \`connect\` instead fails if the
-  provider takes 10 s longer than that.
+  intervals, and takes the first answer.
 - If the certificate from a client folder is refused, the client reads the folder again. It goes on
   if the folder has a new certificate for the same principal.
 

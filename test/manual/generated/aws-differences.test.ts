@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AwsRule, Doubt } from '../../../src/protocol/rules/aws-rule.js';
+import type { AwsRule } from '../../../src/protocol/rules/aws-rule.js';
 import { AWS_RULES } from '../../../src/protocol/rules/aws-rules.js';
 import {
   capitalize,
@@ -11,16 +11,10 @@ import {
 
 const PAGE = 'docs/reference/aws-differences.md';
 
-const DOUBTS: Readonly<Record<Doubt, string>> = {
-  'real-account': 'what is missing may exist in your real account',
-  inferred: 'no source states the rule',
-};
-
 function formatRule([id, rule]: [string, AwsRule]): string {
   const codes = rule.error?.replaceAll(/[A-Z]\w+/g, '`$&`');
   const result = codes ? `Refused with ${codes}` : capitalize(quoteNames(rule.reason));
-  const exception = rule.doubt && `Keyspan accepts it by default, because ${DOUBTS[rule.doubt]}`;
-  return formatRuleItem(id, rule, exception ? `${result}. ${exception}` : result);
+  return formatRuleItem(id, rule, rule.doubt ? `${result}. The rule is off by default` : result);
 }
 
 test('the manual is generated from the rules', async () => {

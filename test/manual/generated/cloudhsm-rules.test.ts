@@ -50,7 +50,9 @@ function formatRule([id, rule]: [string, Rule]): string {
   const isForAll = rule.clients.length === ALL_CLIENTS.length;
   const names = isForAll ? 'all' : rule.clients.map((client) => CLIENTS[client]).join(', ');
   const reason = capitalize(quoteNames(rule.reason));
-  const sentences = [reason, ...describeOutcome(rule), `Clients: ${names}`];
+  // the page's introduction gives the default
+  const clients = names === CLIENTS.pkcs11 ? [] : [`Clients: ${names}`];
+  const sentences = [reason, ...describeOutcome(rule), ...clients];
   return formatRuleItem(id, rule, sentences.join('. '));
 }
 
