@@ -36,6 +36,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
+const ROOT = 'arn:aws:iam::123456789012:root';
 const COMMANDS = [
   'up --seed FILE',
   'run --seed FILE -- true',
@@ -70,7 +71,7 @@ const COMMANDS = [
     (option) => `xks check https://127.0.0.1:1 --key a --credential @credential --${option} FILE`,
   ),
   'xks credential create --policy FILE',
-  'policy explain --key-policy FILE --action kms:Sign --key alias/signing --principal arn:aws:iam::123456789012:root',
+  `policy explain --key-policy FILE --action kms:Sign --key alias/signing --principal ${ROOT}`,
   'cluster review --manufacturer-root FILE',
   'cluster review --trust-anchor FILE',
   'user create a --password-file FILE',

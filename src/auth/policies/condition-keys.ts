@@ -1,6 +1,5 @@
 // Finds the condition keys that no request to AWS can have.
-import { closest } from 'fastest-levenshtein';
-import { findSimilarName } from '../../core/text/similar-name.js';
+import { findNearestName, findSimilarName } from '../../core/text/similar-name.js';
 import { readPublishedServices } from './aws-managed.js';
 
 /** From the IAM guide, "AWS global condition context keys". */
@@ -33,9 +32,7 @@ const takesName = (key: string): boolean => /[/:]$/.test(key);
 /** Goes by the part before a tag's name, which may be of any length. */
 function findNearest(name: string, known: readonly string[]): string | undefined {
   const start = name.replace(/\/.*/, '/');
-  if (name.toLowerCase().startsWith('aws:')) return findSimilarName(start, known);
-  const lowerCase = known.map((key) => key.toLowerCase());
-  return known[lowerCase.indexOf(closest(start.toLowerCase(), lowerCase))];
+  return (/^aws:/i.test(name) ? findSimilarName : findNearestName)(start, known);
 }
 
 /**
@@ -54,7 +51,7 @@ export function describeUnknownKey(name: string): string | undefined {
     takesName(one) ? key.startsWith(one.toLowerCase()) : key === one.toLowerCase(),
   );
   if (exists) return undefined;
-  const nearest = known.length > 0 ? findNearest(name, known) : undefined;
+  const nearest = findNearest(name, known);
   if (nearest === undefined) return prefix === 'aws' ? undefined : `${service} has no such key`;
   return `${service} has no such key; the nearest is ${nearest}${takesName(nearest) ? 'NAME' : ''}`;
 }

@@ -9,7 +9,7 @@ export type AwsRuleKind = 'principal' | 'permission' | 'partition' | 'request';
  * `real-account`: a principal or a service-linked role may exist only in the real account.
  * `inferred`: no source states the rule.
  */
-export type Doubt = 'real-account' | 'inferred';
+type Doubt = 'real-account' | 'inferred';
 
 export interface AwsRule extends Pick<Rule, 'title' | 'problem' | 'reason' | 'advice' | 'source'> {
   readonly kind: AwsRuleKind;

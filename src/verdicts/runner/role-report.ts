@@ -39,7 +39,8 @@ export function explainIdleRole(record: RunRecord): string | undefined {
   const message = line`No request arrived as ${shortenArn(arn)}, so no permission was tested.`;
   if (otherCaller !== undefined) {
     const other = shortenArn(otherCaller);
-    return `${message} ${line`Requests arrived as ${other}. To test that caller, give --as ${other}.`}`;
+    const advice = line`Requests arrived as ${other}. To test that caller, give --as ${other}.`;
+    return `${message} ${advice}`;
   }
   if (hasOthers) return `${message} ${INCLUDE_TEST_KEY}`;
   return `${message} Either:

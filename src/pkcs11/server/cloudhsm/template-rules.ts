@@ -50,7 +50,8 @@ function adviseOnCell({ template }: NewObject, type: number): string {
   if (!isGeneric || !CIPHER_USES.includes(type) || template.value(type) !== true) {
     return adviseRemoving(type);
   }
-  return `If this is an AES key, set CKA_KEY_TYPE to CKK_AES. Otherwise, remove ${nameAttribute(type)}.`;
+  const name = nameAttribute(type);
+  return `If this is an AES key, set CKA_KEY_TYPE to CKK_AES. Otherwise, remove ${name}.`;
 }
 
 /** Lists the attributes of a template that have this cell in the call's table. */
