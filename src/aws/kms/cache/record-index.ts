@@ -85,8 +85,12 @@ export class RecordIndex {
     const record = this.#entries.get(path);
     if (!record) return;
     this.#entries.delete(path);
-    if (record.kind === 'key') this.#keysByRegion.get(record.place)?.delete(path);
-    else removeFrom(this.#aliasesByKey, record.targetPath, path);
+    if (record.kind === 'alias') return removeFrom(this.#aliasesByKey, record.targetPath, path);
+    this.#keysByRegion.get(record.place)?.delete(path);
+    // the location stays, but must not keep a destroyed key's records in memory
+    const [, , , region = '', id = ''] = path.split('/');
+    const { key, material } = this.place(id as KmsKeyId, region) ?? {};
+    for (const cached of [key, material]) if (cached) Object.assign(cached, emptyCache());
   }
 
   /** The location of the existing or deleted key with this id in a region. */
