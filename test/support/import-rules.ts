@@ -20,7 +20,7 @@ const PKCS11_SERVER = 'pkcs11 pkcs11/softhsm pkcs11/server';
  */
 export const PROCESSES: ImportRulesByProcess = {
   shared: {
-    core: rule('', 'yaml pino jsonc-parser fastest-levenshtein @exodus/bytes/encoding-lite.js'),
+    core: rule('', 'yaml pino jsonc-parser fastest-levenshtein @exodus/bytes'),
     'protocol/rules': rule('core'),
     protocol: rule('core protocol/rules', '@peculiar/x509 reflect-metadata'),
     settings: rule('core protocol'),

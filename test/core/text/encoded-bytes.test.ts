@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseBase64 } from '../../../src/core/bytes.js';
 import { listEncodedBytes } from '../../../src/core/text/encoded-bytes.js';

@@ -63,6 +63,11 @@ export const WITHOUT_CONFLICT = [
     'installation/ephemeral-installation.ts',
     'removes only the homes of processes that have ended',
   ),
+  exempt(
+    'clean-up',
+    'home/certificate-folders.ts',
+    'removes only certificates that their holder can no longer use, which no request reads',
+  ),
 ];
 
 /** They make their change through the same function as these operations, which tables have. */
