@@ -28,19 +28,6 @@ function formatNames(codes) {
   return `**Codes:** ${names.join(', ')}.`.replaceAll(/(.{1,120})(?: |$)/g, '$1\n');
 }
 
-/** AWS's codes for which AWS's documentation does not give Keyspan's cause. */
-const EXPLAINED = [
-  'CloudHsmInvalidRequestException',
-  'DependencyTimeoutException',
-  'NotAuthorizedException',
-  'RequestEntityTooLargeException',
-  'ServiceUnavailableException',
-  'ThrottlingException',
-];
-
-const formatAwsErrors = (codes) =>
-  `${formatTable(EXPLAINED)}\n${formatNames(codes.filter((code) => !EXPLAINED.includes(code)))}`;
-
 const FAMILIES = [
   {
     title: 'Returned by the service',
@@ -49,11 +36,8 @@ some errors, such as \`AccessDenied\` and \`ValidationError\`. The client librar
 as a \`ServiceError\`. The \`keyspan\` command exits with code 254.
 
 The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
-\`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.
-
-The table gives Keyspan's own causes. The codes after it mean the same as on AWS.`,
+\`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
     owns: isAwsError,
-    format: formatAwsErrors,
   },
   {
     title: 'Returned by EC2',
