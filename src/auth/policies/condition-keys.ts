@@ -29,11 +29,31 @@ const SERVICES: ReadonlyMap<string, string> = new Map([
 
 const takesName = (key: string): boolean => /[/:]$/.test(key);
 
-/** Goes by the part before a tag's name, which may be of any length. */
-function findNearest(name: string, known: readonly string[]): string | undefined {
-  const start = name.replace(/\/.*/, '/');
-  return (/^aws:/i.test(name) ? findSimilarName : findNearestName)(start, known);
+const sortLetters = (text: string): string => [...text].sort().join('');
+const MISTYPED_PREFIXES = ['aws', 'kms'].map(sortLetters);
+
+const listKeys = (): readonly string[] => [
+  ...GLOBAL_KEYS,
+  ...readPublishedServices().conditionKeys,
+];
+
+const matches = (key: string, known: string): boolean =>
+  takesName(known) ? key.startsWith(known.toLowerCase()) : key === known.toLowerCase();
+
+/** Finds the key that a name would be with the right prefix. */
+function findWithOtherPrefix(key: string): string | undefined {
+  const name = key.replace(/^\w+[:.]/, '');
+  return listKeys().find((known) => matches(name, known.replace(/^\w+:/, '')));
 }
+
+/** Goes by the part before a tag's name, which may be of any length. */
+function findNearest(key: string, known: readonly string[]): string | undefined {
+  const find = key.startsWith('aws:') ? findSimilarName : findNearestName;
+  return findWithOtherPrefix(key) ?? find(key.replace(/\/.*/, '/'), known);
+}
+
+const suggest = (service: string, nearest: string): string =>
+  `${service} has no such key; the nearest is ${nearest}${takesName(nearest) ? 'NAME' : ''}`;
 
 /**
  * Says that a service has no such key, and names the nearest. AWS publishes no list of its global
@@ -44,14 +64,16 @@ export function describeUnknownKey(name: string): string | undefined {
   const key = name.toLowerCase();
   const [prefix = ''] = key.split(':', 1);
   const service = SERVICES.get(prefix);
-  if (service === undefined) return undefined;
-  const all = prefix === 'aws' ? GLOBAL_KEYS : readPublishedServices().conditionKeys;
+  if (service === undefined) {
+    // any other prefix may be that of a service or an identity provider
+    const isMistyped = prefix === key || MISTYPED_PREFIXES.includes(sortLetters(prefix));
+    const meant = isMistyped ? findWithOtherPrefix(key) : undefined;
+    return meant && suggest('AWS', meant);
+  }
+  const all = prefix === 'aws' ? GLOBAL_KEYS : listKeys();
   const known = all.filter((one) => one.toLowerCase().startsWith(`${prefix}:`));
-  const exists = known.some((one) =>
-    takesName(one) ? key.startsWith(one.toLowerCase()) : key === one.toLowerCase(),
-  );
-  if (exists) return undefined;
-  const nearest = findNearest(name, known);
-  if (nearest === undefined) return prefix === 'aws' ? undefined : `${service} has no such key`;
-  return `${service} has no such key; the nearest is ${nearest}${takesName(nearest) ? 'NAME' : ''}`;
+  if (known.some((one) => matches(key, one))) return undefined;
+  const nearest = findNearest(key, known);
+  if (nearest !== undefined) return suggest(service, nearest);
+  return prefix === 'aws' ? undefined : `${service} has no such key`;
 }

@@ -15,6 +15,7 @@ export interface ObjectSummary {
   readonly allowedMechanisms: readonly number[];
   readonly isSensitive: boolean;
   readonly isExtractable: boolean;
+  readonly isModifiable: boolean;
   readonly isTrusted: boolean;
   readonly needsTrustedWrapper: boolean;
   readonly needsContextLogin: boolean;
@@ -40,6 +41,7 @@ export function summarize(attributes: readonly P11Attribute[]): ObjectSummary {
     allowedMechanisms: (values.get(CKA.ALLOWED_MECHANISMS) as number[] | undefined) ?? [],
     isSensitive: values.get(CKA.SENSITIVE) === true,
     isExtractable: values.get(CKA.EXTRACTABLE) === true,
+    isModifiable: values.get(CKA.MODIFIABLE) !== false,
     isTrusted: values.get(CKA.TRUSTED) === true,
     needsTrustedWrapper: values.get(CKA.WRAP_WITH_TRUSTED) === true,
     needsContextLogin: values.get(CKA.ALWAYS_AUTHENTICATE) === true,

@@ -164,8 +164,12 @@ class InspectedTemplate {
 
   /** SoftHSM2 sets attributes in their order, and checks CKA_MODIFIABLE before each. */
   findEarlyLock(): string | undefined {
-    const { call, template } = this.#refused;
+    const { call, template, existing } = this.#refused;
     const isCopy = call === 'C_CopyObject';
+    if (isCopy && !existing) return undefined;
+    if (existing?.isModifiable === false) {
+      return `CKA_MODIFIABLE is false on ${existing.name}, so a copy cannot differ from it`;
+    }
     if (!isCopy && !/^C_(?:Unwrap|Derive)Key/.test(call)) return undefined;
     const at = template.findIndex(({ type, value }) => type === CKA.MODIFIABLE && value === false);
     const later = template.slice(at + 1).find(({ type }) => isCopy || !SET_FIRST.includes(type));

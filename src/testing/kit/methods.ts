@@ -44,7 +44,7 @@ const FAULT = {
   when: optional(oneOf('before', 'after')),
   nth: count,
   times: count,
-  delay: optional((delay: unknown) => (typeof delay === 'string' ? name(delay) : offset(delay))),
+  delay: optional((delay: unknown) => (typeof delay === 'number' ? delay : name(delay))),
   error: optional(text({ max: 128 })),
   drop: optional(flag),
   crash: optional(flag),

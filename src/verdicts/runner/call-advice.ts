@@ -53,6 +53,8 @@ const NO_REQUESTS = `No AWS request reached Keyspan. ${ELSEWHERE}`;
 const ONLY_SET_UP = `No AWS request reached Keyspan, except from its set-up commands. ${ELSEWHERE}`;
 const NEEDS_COPY =
   "If it looks for SoftHSM2, which is not installed, give it Keyspan's $KEYSPAN_SOFTHSM_LIBRARY.";
+const EXPECTED_BY_VARIABLE =
+  'A check expects PKCS #11 calls while SOFTHSM2_CONF is set. If there are none, unset it.';
 const NOT_ANSWERING =
   'Warning: Keyspan no longer answers. If it has stopped, later programs were not watched.';
 
@@ -136,6 +138,8 @@ export async function adviseOnCalls(
   } else if ((missesClient || missesCalls) && problems.length === 0 && !isInterrupted) {
     if (ended.code === 0) {
       if (!options.expectsCalls) note(record?.requests.setUpRequests ? ONLY_SET_UP : NO_REQUESTS);
+      const hasConfiguration = readVariable('SOFTHSM2_CONF') !== undefined;
+      if (options.isCheck && hasRequests && hasConfiguration) note(EXPECTED_BY_VARIABLE);
       const opening = isOnlySetUp ? ONLY_TOOLS : NOT_REACHED;
       note(`${opening} ${SKIPPED}:\n${listCausesOfSilence(installation)}`);
     } else {

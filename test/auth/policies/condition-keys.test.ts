@@ -13,6 +13,13 @@ test.each([
   ['s3:x-amz-server-side-encrytion', /^S3 .* s3:x-amz-server-side-encryption$/],
   ['aws:SecureTransprt', 'AWS has no such key; the nearest is aws:SecureTransport'],
   ['aws:ResourceTags/team', 'AWS has no such key; the nearest is aws:ResourceTag/NAME'],
+  ['aws:ViaService', 'the nearest is kms:ViaService'],
+  ['aws:ExternalId', 'the nearest is sts:ExternalId'],
+  ['kms:RequestTag/a', 'the nearest is aws:RequestTag/NAME'],
+  ['kms:SourceArn', 'the nearest is aws:SourceArn'],
+  ['ksm:CallerAccount', 'the nearest is kms:CallerAccount'],
+  ['CallerAccount', 'the nearest is kms:CallerAccount'],
+  ['aws.SourceIp', 'the nearest is aws:SourceIp'],
   ['cloudhsm:ClusterId', /^CloudHSM has no such key$/],
 ])('%s does not exist', (name, message) => expect(describeUnknownKey(name)).toMatch(message));
 
@@ -24,6 +31,7 @@ test.each([
   'aws:PrincipalTag/team',
   'aws:SomethingThatAwsAddsLater',
   'dynamodb:NotEmulated',
+  'secretsmanager:ResourceTag/team',
   'token.actions.githubusercontent.com:sub',
 ])('%s exists, or may', (name) => expect(describeUnknownKey(name)).toBeUndefined());
 

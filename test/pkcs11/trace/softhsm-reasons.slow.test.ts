@@ -201,6 +201,14 @@ test.for<readonly [string, () => Promise<unknown>, RegExp]>([
     /^SoftHSM2 refuses CKA_SIGN after CKA_MODIFIABLE=false/,
   ],
   [
+    'a changed copy of a locked key',
+    async () => {
+      const locked = await create({ [CKA.MODIFIABLE]: false });
+      return user.client.call('C_CopyObject', [user.session, locked, LOCKED_EARLY.slice(-2)]);
+    },
+    /^CKA_MODIFIABLE is false on the CKK_AES/,
+  ],
+  [
     'PSS with a modulus that begins with a zero',
     async () => sign(pss(2, 32), await importPaddedRsa(), 32),
     /^CKA_MODULUS of .* begins with a zero byte/,

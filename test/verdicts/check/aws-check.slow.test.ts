@@ -89,9 +89,10 @@ test.each<[string, () => string[], object?]>([
   ['--token', () => ['--token', 'a:1234']],
   ['a baseline that had calls', () => oldBaseline(3)],
   ['SOFTHSM2_CONF', () => [], { SOFTHSM2_CONF: '/dev/null' }],
-])('with %s, a check needs PKCS #11 calls', async (_, options, env = {}) => {
+])('with %s, a check needs PKCS #11 calls', async (name, options, env = {}) => {
   const { code, stderr } = await run('check', options(), CORRECT, env);
   expect(stderr).toContain('PKCS #11 calls were expected');
+  expect(stderr.includes('while SOFTHSM2_CONF is set')).toBe(name === 'SOFTHSM2_CONF');
   expect(code).toBe(1);
 });
 
