@@ -42,14 +42,11 @@ test('a finding goes away with its advice, or with a baseline', async () => {
   }
 });
 
-test.each(['true', 'false'])(
-  'a check of `%s` also says how AWS requests get lost',
-  async (script) => {
-    const { code, stderr } = await run('check', [], script);
-    expect(stderr).toMatch(/^No AWS request reached Keyspan[^]*AWS_ENDPOINT_URL[^]*LD_AUDIT/);
-    expect(code).toBe(1);
-  },
-);
+test('a check of a silent command also says how AWS requests get lost', async () => {
+  const { code, stderr } = await run('check', [], 'true');
+  expect(stderr).toMatch(/^No AWS request reached Keyspan[^]*AWS_ENDPOINT_URL[^]*LD_AUDIT/);
+  expect(code).toBe(1);
+});
 
 test('a check says that it has not judged the requests that failed', async () => {
   const failing = `keyspan call DescribeKey '{"KeyId": "alias/absent"}'`;

@@ -142,7 +142,7 @@ type Mistake = readonly [
 const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
   Decrypt: [
     ['base64 text', (app) => app.decryptEncoded('base64'), /this is base64 text/],
-    ['hex text', (app) => app.decryptEncoded('hex'), /this is hexadecimal text/],
+    ['hex text', (app) => app.decryptEncoded('hex'), /this is hex text/],
     [
       'a word that only looks like base64',
       (app) => app.kms.decrypt({ CiphertextBlob: Buffer.from('garbage') }),
