@@ -51,6 +51,8 @@ const ELSEWHERE = `If the command sent any, they went elsewhere:
 its client may have an endpoint of its own, or be too old to read AWS_ENDPOINT_URL.`;
 const NO_REQUESTS = `No AWS request reached Keyspan. ${ELSEWHERE}`;
 const ONLY_SET_UP = `No AWS request reached Keyspan, except from its set-up commands. ${ELSEWHERE}`;
+const OWN_CONFIGURATION =
+  'It may have its own reason. If it sets SOFTHSM2_CONF, check that file and its token directory.';
 const NEEDS_COPY =
   "If it looks for SoftHSM2, which is not installed, give it Keyspan's $KEYSPAN_SOFTHSM_LIBRARY.";
 const EXPECTED_BY_VARIABLE =
@@ -98,9 +100,9 @@ function findLikelyCause(installation: Installation, isOnlyForClient: boolean): 
   if (findCacheInUse() !== undefined) return NEEDS_COPY;
   // `softhsm2-util` reads the configuration itself, and fails before it loads the library
   const usual = explainDirectory(examineTokenDirectory());
-  return usual === undefined
-    ? link
-    : line`To use SoftHSM2, it must set SOFTHSM2_CONF, because ${usual}.`;
+  if (usual !== undefined)
+    return line`To use SoftHSM2, it must set SOFTHSM2_CONF, because ${usual}.`;
+  return link ?? OWN_CONFIGURATION;
 }
 
 const explainUnusedToken = (installation: Installation): string =>
