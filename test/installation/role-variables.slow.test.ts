@@ -14,11 +14,11 @@ const callIam = async (action: string, params: QueryParams) =>
   await query((await daemon.status()).endpoints.aws, 'iam', action, params);
 
 /** Connects with the files that the variables name. */
-const connect = (env: { KEYSPAN_CERTIFICATE: string; KEYSPAN_PRIVATE_KEY: string }) =>
-  daemon.client({
-    certificate: readFileSync(env.KEYSPAN_CERTIFICATE, 'utf8'),
-    privateKey: readFileSync(env.KEYSPAN_PRIVATE_KEY, 'utf8'),
-  });
+const readIdentity = (env: { KEYSPAN_CERTIFICATE: string; KEYSPAN_PRIVATE_KEY: string }) => ({
+  certificate: readFileSync(env.KEYSPAN_CERTIFICATE, 'utf8'),
+  privateKey: readFileSync(env.KEYSPAN_PRIVATE_KEY, 'utf8'),
+});
+const connect = (env: Parameters<typeof readIdentity>[0]) => daemon.client(readIdentity(env));
 
 const DENIED = { code: 'AccessDeniedException' };
 const UNKNOWN = { code: 'UnrecognizedClientException' };
@@ -30,13 +30,13 @@ test.each([
   const name = { [`${kind}Name`]: 'app' };
   const readVariables = () => json(`env --as ${kind.toLowerCase()}/app`);
   await callIam(`Create${kind}`, { ...name, ...more });
-  const old = await readVariables();
-  await using open = await connect(old);
+  const old = readIdentity(await readVariables());
+  await using open = await daemon.client(old);
   await expect(open.call('ListKeys', {})).rejects.toMatchObject(DENIED);
   await callIam(`Delete${kind}`, name);
   await callIam(`Create${kind}`, { ...name, ...more });
   await expect(open.call('ListKeys', {})).rejects.toMatchObject(UNKNOWN);
-  await expect(connect(old)).rejects.toMatchObject(UNKNOWN);
+  await expect(daemon.client(old)).rejects.toMatchObject(UNKNOWN);
   await using fresh = await connect(await readVariables());
   await expect(fresh.call('ListKeys', {})).rejects.toMatchObject(DENIED);
 });

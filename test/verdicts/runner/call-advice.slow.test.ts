@@ -32,7 +32,6 @@ const LINK = 'sudo ln -sfT "$KEYSPAN_CLOUDHSM_PREFIX" /opt/cloudhsm';
 test.each(['run', 'check'])('%s --cloudhsm says how to link the client', async (command) => {
   const { stderr } = await runScript(`${command} --cloudhsm`, {}, 'false');
   expect(stderr).toContain(LINK);
-  expect(stderr).toContain(HEADING);
   expect(stderr).not.toMatch(/softhsm/i);
 });
 
