@@ -177,3 +177,15 @@
   test: the tutorial runs as printed
   failure: 58 clauses passed
   upgrading: has two more clauses
+- file: test/manual/differences-page.slow.test.ts
+  test: the page on differences prints what it shows
+  failure: 'AWS check: 1 finding in 3 AWS requests. No PKCS #11 call arrived.'
+  upgrading: 'A check without PKCS #11 calls begins with'
+- file: test/verdicts/runner/call-advice.slow.test.ts
+  test: run --cloudhsm says how to link the client
+  failure: Programs that name /opt/cloudhsm
+  upgrading: gets three lines of advice
+- file: test/verdicts/runner/call-advice.slow.test.ts
+  test: check --cloudhsm says how to link the client
+  failure: Programs that name /opt/cloudhsm
+  upgrading: gets three lines of advice
