@@ -29,7 +29,7 @@ const SERVICES: ReadonlyMap<string, string> = new Map([
 
 const takesName = (key: string): boolean => /[/:]$/.test(key);
 
-const sortLetters = (text: string): string => [...text].sort().join('');
+const sortLetters = (text: string): string => text.split('').sort().join('');
 const MISTYPED_PREFIXES = ['aws', 'kms'].map(sortLetters);
 
 const listKeys = (): readonly string[] => [
