@@ -29,9 +29,15 @@ test("a CloudHSM key store needs kmsuser's password, and works only while it is 
 test('a kmsuser that is no crypto-user cannot connect a key store', async () => {
   await using scene = await KeyStoreScene.open();
   const store = await scene.create();
+  const admin = { username: 'kmsuser', role: 'admin' };
   await scene.asAdmin('UserDelete', { username: 'kmsuser', role: 'crypto-user' });
-  await scene.asAdmin('UserCreate', { username: 'kmsuser', role: 'admin', password: KMS_PASSWORD });
-  expect(await scene.connect(store)).toBe('FAILED USER_NOT_FOUND');
+  // with another password, a login would count against that admin
+  for (const password of [KMS_PASSWORD, 'another-password']) {
+    await scene.asAdmin('UserCreate', { ...admin, password });
+    expect(await scene.connect(store)).toBe('FAILED USER_NOT_FOUND');
+    await scene.disconnect(store);
+    await scene.asAdmin('UserDelete', admin);
+  }
 });
 
 test('an external key store hides the plaintext from its proxy, and needs the external key', async () => {

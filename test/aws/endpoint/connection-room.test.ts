@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { connect, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
@@ -76,6 +77,7 @@ test('a connection is refused with a status only while all others are in use', a
 test('connections that never send anything make room too', async () => {
   const { open } = await start();
   for (let count = 0; count < MAX; count += 1) await once(open(), 'connect');
-  // the listener itself closes them only after ten seconds
-  await expect.poll(() => ask(open()), { timeout: 8_000, interval: 500 }).toBe('200');
+  // a new connection has a second for its first request
+  await sleep(1_100);
+  expect(await ask(open())).toBe('200');
 });
