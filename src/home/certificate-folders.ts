@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
+import { isHomeInPlace } from '../core/files/home-guard.js';
 import type { Home } from '../core/home-paths.js';
 
 export const CERTIFICATE_FILE = 'client.crt';
@@ -32,6 +33,7 @@ export function removeRoleFolder(
   home: Home,
   { account, id }: { account: string; id: string },
 ): void {
+  if (!isHomeInPlace()) return;
   const folder = locateCertificateFolder(home, `AKIAKEYSPAN${account}${id}`);
   tryOr(() => rmSync(folder, { recursive: true, force: true }), undefined);
 }

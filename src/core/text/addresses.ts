@@ -1,5 +1,6 @@
 // IP addresses, and their ranges in CIDR notation (RFC 4632, RFC 4291).
-import { BlockList, isIP, isIPv4 } from 'node:net';
+import { BlockList, isIP, isIPv4, SocketAddress } from 'node:net';
+import { Memo } from '../memo.js';
 
 export const LOOPBACK: readonly string[] = ['127.0.0.0/8', '::1'];
 
@@ -32,14 +33,22 @@ export function parseAddressRange(text: string): AddressRange | undefined {
   return bits <= width ? { address, family, bits, hasPrefix: prefix !== undefined } : undefined;
 }
 
+const SOCKET_ADDRESSES_MAX = 64;
+
+/** A policy may test one address against hundreds of ranges, and parsing it takes the longest. */
+const socketAddresses = new Memo((text) => {
+  const address = unmapAddress(text);
+  return isIP(address) ? new SocketAddress({ address, family: getFamily(address) }) : undefined;
+}, SOCKET_ADDRESSES_MAX);
+
 /** Returns a test of whether a socket's address is in a range. A range covers only one family. */
 export function matchRange(range: AddressRange): (address: string) => boolean {
   const { family } = range;
   const list = new BlockList();
   list.addSubnet(range.address, range.bits, family);
   return (address) => {
-    const plain = unmapAddress(address);
-    return isIP(plain) !== 0 && getFamily(plain) === family && list.check(plain, family);
+    const parsed = socketAddresses.get(address);
+    return parsed?.family === family && list.check(parsed);
   };
 }
 

@@ -1,4 +1,5 @@
 // The one reader of text that may be hex or base64.
+import { asBuffer } from '../bytes.js';
 
 /** One way to read a text as bytes. */
 export interface EncodedBytes {
@@ -39,4 +40,4 @@ export function listEncodedBytes(text: string): EncodedBytes[] {
 
 /** For a field of a request that may hold text by mistake. */
 export const listEncodedInBlob = (blob: Uint8Array): EncodedBytes[] =>
-  listEncodedBytes(Buffer.from(blob).toString('latin1'));
+  listEncodedBytes(asBuffer(blob).toString('latin1'));
