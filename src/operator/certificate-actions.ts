@@ -5,7 +5,8 @@ import { markOwner, type CertificateOwners } from '../auth/callers/certificate-o
 import { PrincipalRevocations } from '../auth/callers/revocations.js';
 import { isActivated } from '../cluster/records/cluster-states.js';
 import { USERS } from '../cluster/records/new-cluster.js';
-import { newPassword, type Secrets } from '../cluster/records/secrets.js';
+import type { Secrets } from '../cluster/records/secrets.js';
+import { generatePassword } from '../core/cryptography/generated-password.js';
 import type { ControlPlane } from '../cluster/control-plane/control-plane.js';
 import { signCsr } from '../cluster/trust/ceremony-certificates.js';
 import { certifyClient, privateKeyPem } from '../cluster/trust/certificates.js';
@@ -94,7 +95,7 @@ export function csrHandlers(control: Pick<ControlPlane, 'find'>, secrets: Secret
         throw new KeyspanError('KeyspanRefused', `The admin of ${id} already has a password.`);
       }
       // an activation that reached only some HSMs must be repeated with the same password
-      const password = (await secrets.findPassword(id, USERS.admin)) ?? newPassword();
+      const password = (await secrets.findPassword(id, USERS.admin)) ?? generatePassword();
       await secrets.replacePassword(id, USERS.admin, password);
       return { password };
     },

@@ -1,7 +1,7 @@
-import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ServiceError } from '../client/service-error.js';
+import { generatePassword } from '../core/cryptography/generated-password.js';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
 import { newTestName } from '../core/ids.js';
@@ -31,7 +31,7 @@ export async function createToken(
   standard: TestToken,
   { ownModule }: { readonly ownModule?: boolean | undefined },
 ): Promise<{ readonly token: TestToken; readonly remove: () => Promise<unknown> }> {
-  const [name, pin] = [newTestName(), randomBytes(8).toString('hex')];
+  const [name, pin] = [newTestName(), generatePassword(19)];
   if ((await callOperator(home, 'Status')).tokens) {
     const params = { label: name, pin, soPin: pin };
     const { slot, serial } = await callOperator(home, 'TokenCreate', params);

@@ -18,7 +18,7 @@ beforeAll(async () => {
   hsm = await host.newHsm().start();
   client = await hsm.connect();
   const session = await host.found(hsm, client);
-  const fields = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user, random: true };
+  const fields = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
   await client.ask('user-create', fields, { session });
   alice = await client.login('alice', PASSWORDS.user);
 });

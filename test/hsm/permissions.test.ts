@@ -196,7 +196,7 @@ beforeAll(async () => {
   client = await hsm.connect();
   fresh = await before.connect();
   sessions.admin = await host.found(hsm, client);
-  const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user, random: true };
+  const user = { username: 'alice', role: 'crypto-user', password: PASSWORDS.user };
   await client.ask('user-create', user, { session: sessions.admin });
   sessions['crypto-user'] = await client.login('alice', PASSWORDS.user);
   sessions['appliance-user'] = await client.login('app_user', PASSWORDS.appUser);

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { generatePassword } from '../../core/cryptography/generated-password.js';
 import { ServiceError } from '../../client/service-error.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import {
@@ -21,7 +21,7 @@ const VARIABLE = '"$KMSUSER_PASSWORD"';
 
 /** Nobody needs to know a generated password, because KMS replaces it when the store connects. */
 export const choosePassword = ({ passwordFile }: KmsUserOptions): string =>
-  passwordFile === undefined ? randomBytes(12).toString('hex') : readNewPasswordFile(passwordFile);
+  passwordFile === undefined ? generatePassword() : readNewPasswordFile(passwordFile);
 
 export const hidePassword = (password: string): ShownAs => new ShownAs(VARIABLE, password);
 

@@ -12,7 +12,7 @@ import type { HsmUser } from '../../protocol/hsm/frames.js';
 import type { Channel } from '../supervision/channel.js';
 import { Member } from '../records/member.js';
 import { USERS } from '../records/new-cluster.js';
-import { newPassword } from '../records/secrets.js';
+import { generatePassword } from '../../core/cryptography/generated-password.js';
 import { RunningCluster } from '../running-cluster.js';
 import type { ServedCluster } from '../served-cluster.js';
 import { queryAllHsms } from '../sessions/hsm-queries.js';
@@ -200,7 +200,7 @@ async function renewPassword(
   session: ClusterSession,
   secrets: KeyStoreSecrets,
 ): Promise<void> {
-  const password = newPassword();
+  const password = generatePassword();
   await secrets.replace(Buffer.from(password));
   // the HSMs may already have the new password, so a failure must not lead to the old one
   await keepTrying(

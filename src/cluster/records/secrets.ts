@@ -1,6 +1,7 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { CommitPart } from '../../core/commit.js';
 import { asBuffer, wipe } from '../../core/bytes.js';
+import { generatePassword } from '../../core/cryptography/generated-password.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import type { ClusterId, HsmId } from '../../core/ids.js';
@@ -42,7 +43,7 @@ export class Secrets {
   }
 
   newPins(cluster: ClusterId, hsm: HsmId): CommitPart {
-    const pins = Buffer.from(`${newPassword()} ${newPassword()}`);
+    const pins = Buffer.from(`${generatePassword()} ${generatePassword()}`);
     try {
       return this.put(KEYSPACE.hsmSecret(cluster, hsm), pins);
     } finally {
@@ -58,7 +59,7 @@ export class Secrets {
   }
 
   newUserPassword(cluster: ClusterId, user: string, chars?: number): CommitPart {
-    return this.put(KEYSPACE.userSecret(cluster, user), Buffer.from(newPassword(chars)));
+    return this.put(KEYSPACE.userSecret(cluster, user), Buffer.from(generatePassword(chars)));
   }
 
   /** Stores a password that `keyspan credentials` shows. */
@@ -112,20 +113,4 @@ export class Secrets {
       privateKey: Buffer.from(value.privateKey, 'base64'),
     };
   }
-}
-
-/**
- * Generates a random alphanumeric password with 5.95 bits per character. The default of 24
- * characters gives 142 bits and is within the length limit for kmsuser.
- */
-export function newPassword(chars = 24): string {
-  const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
-  let password = '';
-  while (password.length < chars) {
-    for (const byte of randomBytes(32)) {
-      // skip bytes that would cause a bias
-      if (byte < 248 && password.length < chars) password += alphabet[byte % 62];
-    }
-  }
-  return password;
 }

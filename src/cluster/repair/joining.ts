@@ -64,7 +64,7 @@ export class Joining {
       certificates,
       root,
       appUser: { username: USERS.appliance, password: appliance },
-      admin: { username: USERS.admin, password: admin, random: true },
+      admin: { username: USERS.admin, password: admin },
     });
   }
 
@@ -216,8 +216,7 @@ export class Joining {
     if (admin?.role !== 'unactivated-admin') return;
     const before = await this.#login(channel, USERS.admin, USERS.preCrypto);
     const password = await secrets.getPassword(id, USERS.admin);
-    const fields = { password, random: true } as const;
-    await ask(channel, 'activate', fields, before.session, this.#options.record().epoch);
+    await ask(channel, 'activate', { password }, before.session, this.#options.record().epoch);
   }
 
   async #login(
@@ -237,7 +236,6 @@ export class Joining {
       username,
       role: 'crypto-user' as const,
       password: await secrets.getPassword(id, username),
-      random: true,
     };
     try {
       await ask(admin.channel, 'user-create', fields, admin.session, record().epoch);

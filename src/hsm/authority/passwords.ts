@@ -4,13 +4,12 @@ import { hasPassed, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
+import { isGeneratedPassword } from '../../core/cryptography/generated-password.js';
 import { PASSWORD_COST } from '../../core/cryptography/password-cost.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 import type { UserRecord } from './records.js';
 
 const HASH_BYTES = 32;
-/** 19 letters and digits have 113 bits of entropy */
-const RANDOM_MIN_CHARS = 19;
 
 /** The user's fields that determine how a password is hashed. */
 type PasswordOwner = Pick<UserRecord, 'role' | 'random'>;
@@ -20,11 +19,11 @@ type SaltedUser = Pick<UserRecord, 'username' | 'salt'>;
 
 type ScryptParameters = Pick<UserRecord, 'salt' | 'cost'>;
 
-export type PasswordHash = Pick<UserRecord, 'salt' | 'cost' | 'hash'>;
+export type PasswordHash = Pick<UserRecord, 'salt' | 'cost' | 'random' | 'hash'>;
 
 /**
- * Random passwords that Keyspan generates for itself are not stretched. They cannot be guessed, and
- * stretching them would slow down every start.
+ * Passwords that Keyspan generates are not stretched. They cannot be guessed, and stretching them
+ * would slow down every start.
  */
 const isStretched = ({ role, random }: PasswordOwner): boolean =>
   role !== 'appliance-user' && !random;
@@ -52,19 +51,16 @@ export class Passwords {
     this.#cost = cost;
   }
 
-  /** @throws KeyspanError HsmBadFrame when a random password is too short */
   async hash(
     password: string,
-    user: PasswordOwner & Pick<UserRecord, 'username'>,
+    { username, role }: Pick<UserRecord, 'username' | 'role'>,
   ): Promise<PasswordHash> {
-    if (user.random && password.length < RANDOM_MIN_CHARS) {
-      throw new KeyspanError('HsmBadFrame', 'the password is too short to be random');
-    }
-    const isCheaper = isStretched(user) && this.#cost < PASSWORD_COST.max;
-    const parameters = { salt: randomBytes(16), ...(isCheaper && { cost: this.#cost }) };
-    const salted = { ...user, ...parameters };
+    const kind = isGeneratedPassword(password) ? ({ random: true } as const) : {};
+    const isCheaper = isStretched({ role, ...kind }) && this.#cost < PASSWORD_COST.max;
+    const parameters = { salt: randomBytes(16), ...kind, ...(isCheaper && { cost: this.#cost }) };
+    const salted = { username, role, ...parameters };
     const hash = await this.#stretch(password, salted, Infinity);
-    this.#verified.set(user.username, { salt: salted.salt, mac: this.#mac(salted, password) });
+    this.#verified.set(username, { salt: salted.salt, mac: this.#mac(salted, password) });
     return { ...parameters, hash };
   }
 

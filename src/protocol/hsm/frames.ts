@@ -154,12 +154,7 @@ export const HSM_OPERATIONS = {
   /** the challenge that a user with a second factor signs to log in */
   'mfa-challenge': operation(QUORUM_FIELDS['mfa-challenge'], 'anyone'),
   logout: operation(noFields, ANY_USER),
-  activate: operation(
-    // `random` as in `user-create`
-    object({ password: hsmPassword, random: optional(flag) }),
-    ['unactivated-admin'],
-    mutating,
-  ),
+  activate: operation(object({ password: hsmPassword }), ['unactivated-admin'], mutating),
   'user-list': operation(noFields, 'anyone'),
   /** the users who are logged in, through any daemon */
   'login-list': operation(noFields, 'anyone'),
@@ -170,8 +165,6 @@ export const HSM_OPERATIONS = {
       password: hsmPassword,
       passwordId,
       approval,
-      /** the password has at least 20 random letters and digits, so it is not stretched */
-      random: optional(flag),
     }),
     ADMIN,
     mutating,

@@ -24,10 +24,8 @@ export const MEMBER_FIELDS = {
   found: object({
     ...membership,
     appUser: object({ username, password: hsmPassword }),
-    /**
-     * a password that Keyspan sets until the cluster is activated; `random` is as in `user-create`
-     */
-    admin: object({ username, password: hsmPassword, random: optional(flag) }),
+    /** a password that Keyspan sets until the cluster is activated */
+    admin: object({ username, password: hsmPassword }),
   }),
   join: object({ ...membership, wrapped, users: sealedUsers }),
   rejoin: object({

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { joinParts } from '../../../src/core/commit.js';
 import { newClusterId, newHsmId } from '../../../src/core/ids.js';
 import { makeAuthority } from '../../../src/cluster/trust/certificates.js';
-import { Secrets, newPassword } from '../../../src/cluster/records/secrets.js';
+import { Secrets } from '../../../src/cluster/records/secrets.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { MemoryStore } from '../../../src/store/memory.js';
 import { InstallationKey, Sealer } from '../../../src/store/sealed.js';
@@ -58,10 +58,4 @@ test('a secret does not replace another', async () => {
   const cluster = newClusterId();
   await store.commit(secrets.newUserPassword(cluster, 'admin'));
   await expectCode(store.commit(secrets.newUserPassword(cluster, 'admin')), 'StoreConflict');
-});
-
-test('passwords use the whole alphabet and differ', () => {
-  const passwords = Array.from({ length: 500 }, () => newPassword());
-  expect(new Set(passwords).size).toBe(500);
-  expect(new Set(passwords.join('')).size).toBe(62);
 });

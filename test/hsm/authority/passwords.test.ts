@@ -1,5 +1,6 @@
 import { scryptSync } from 'node:crypto';
 import { describe, expect, test, vi } from 'vitest';
+import { generatePassword } from '../../../src/core/cryptography/generated-password.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
 import { Passwords } from '../../../src/hsm/authority/passwords.js';
 import type { UserRecord } from '../../../src/hsm/authority/records.js';
@@ -90,21 +91,34 @@ describe('passwords', () => {
     expect(await passwords.matches(user, 'correct horse', deadlineIn(60_000))).toBe(true);
   });
 
-  test('that are random are not stretched, and must be long enough', async () => {
-    const passwords = new Passwords();
-    const kind = { username: 'alice', role: 'crypto-user', random: true } as const;
-    const password = 'a'.repeat(20);
-    const user = { ...(await newUser(passwords, 'x')), ...(await passwords.hash(password, kind)) };
-    const random = { ...user, random: true as const };
-    const hashes = await countHashes(async () => {
-      expect(await passwords.matches(random, password)).toBe(true);
-      expect(await passwords.matches(random, `${password}b`)).toBe(false);
-    });
-    expect(hashes).toBe(0);
-    // a hash of one kind does not verify as the other kind
+  test.each([19, 24, 32])(
+    'that Keyspan generates with %i characters are not stretched',
+    async (n) => {
+      const password = generatePassword(n);
+      expect(password).toHaveLength(n);
+      const hashes = await countHashes(async () => {
+        const user = await newUser(new Passwords(), password);
+        expect(await new Passwords().matches(user, password)).toBe(true);
+        expect(await new Passwords().matches(user, `${password}b`)).toBe(false);
+      });
+      expect(hashes).toBe(0);
+    },
+  );
+
+  test.each([
+    'a'.repeat(24),
+    `Ks0${'a'.repeat(15)}`,
+    `ks0${'a'.repeat(21)}`,
+    `xKs0${'a'.repeat(20)}`,
+    'Ks0 and some further words',
+  ])('such as %s, which a person may have chosen, are stretched', async (password) => {
+    expect(await countHashes(() => newUser(new Passwords(), password))).toBe(1);
+  });
+
+  test('of one kind do not verify as the other kind', async () => {
+    const password = generatePassword();
+    const { random: _, ...user } = await newUser(new Passwords(), password);
     expect(await new Passwords().matches(user, password)).toBe(false);
-    const short = passwords.hash('a'.repeat(18), kind);
-    await expect(short).rejects.toThrow(expect.objectContaining({ code: 'HsmBadFrame' }));
   });
 
   test('of unknown users take as long to check and never match', async () => {

@@ -28,12 +28,12 @@ import { encodeFrame } from './hsm-frame.js';
 const PATIENCE_MS = 40_000;
 const NO_AAD = Buffer.alloc(0);
 
-/** When these are marked as random, HSMs do not stretch them. */
+/** These look generated, so HSMs do not stretch them. */
 export const PASSWORDS = {
   appUser: 'appliance-secret',
-  preCrypto: 'admin-before-activation',
-  admin: 'admin-after-activation',
-  user: 'the-password-of-a-user',
+  preCrypto: 'Ks0AdminBeforeActivation',
+  admin: 'Ks0AdminAfterActivation',
+  user: 'Ks0ThePasswordOfAUser',
 } as const;
 
 /** Waits long enough for even a slow machine, then fails instead of hanging. */
@@ -275,7 +275,7 @@ export class HsmHost implements AsyncDisposable {
       certificates: await this.certify(hsm.id, publicKey),
       root: this.manufacturer.certificate,
       appUser: { username: 'app_user', password: PASSWORDS.appUser },
-      admin: { username: 'admin', password: preCrypto, random: true },
+      admin: { username: 'admin', password: preCrypto },
     });
   }
 
@@ -286,7 +286,7 @@ export class HsmHost implements AsyncDisposable {
   async found(hsm: TestHsm, client: FrameClient): Promise<number> {
     await this.foundOnly(hsm, client);
     const session = await client.login('admin', PASSWORDS.preCrypto);
-    await client.ask('activate', { password: PASSWORDS.admin, random: true }, { session });
+    await client.ask('activate', { password: PASSWORDS.admin }, { session });
     return await client.login('admin', PASSWORDS.admin);
   }
 

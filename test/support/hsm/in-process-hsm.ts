@@ -19,14 +19,12 @@ import { TokenFixture } from './token-fixture.js';
 
 export const PASSWORDS = {
   app_user: 'appliance-secret',
-  admin: 'admin-before-activation',
+  admin: 'Ks0AdminBeforeActivation',
 } as const;
 
-/**
- * The password of a user that `InProcessHsm` creates. It is marked as random, so the HSM does not
- * stretch it.
- */
-export const initialPassword = (username: string): string => `the-first-password-of-${username}`;
+/** The password of a user that `InProcessHsm` creates. As if generated, it is not stretched. */
+export const initialPassword = (username: string): string =>
+  `Ks0TheFirstPasswordOf${username.replaceAll('_', '')}`;
 
 /**
  * An in-process HSM on a real token, to which tests send the requests that a daemon would.
@@ -51,7 +49,7 @@ export class InProcessHsm implements Disposable {
       certificates: ['certificate'],
       root: 'root',
       appUser: { username: 'app_user', password: PASSWORDS.app_user },
-      admin: { username: 'admin', password: PASSWORDS.admin, random: true },
+      admin: { username: 'admin', password: PASSWORDS.admin },
     });
     return fixture;
   }
@@ -65,11 +63,11 @@ export class InProcessHsm implements Disposable {
     const { sessions } = fixture;
     const before = await fixture.login('admin', PASSWORDS.admin);
     const password = initialPassword('admin');
-    await fixture.ask('activate', { password, random: true }, { session: before });
+    await fixture.ask('activate', { password }, { session: before });
     sessions['admin'] = await fixture.login('admin', password);
     sessions['app_user'] = await fixture.login('app_user', PASSWORDS.app_user);
     for (const username of ['alice', 'bob']) {
-      const own = { password: initialPassword(username), random: true };
+      const own = { password: initialPassword(username) };
       const user = { username, role: 'crypto-user', ...own };
       await fixture.as('admin', 'user-create', user);
       sessions[username] = await fixture.login(username, own.password);

@@ -99,15 +99,13 @@ export async function newUser(
 ): Promise<UserRecord> {
   const { role, passwordId } = user;
   const username = user.username.toLowerCase();
-  const random = user.random ? ({ random: true } as const) : {};
-  const hashed = await hsm.passwords.hash(user.password, { username, role, ...random });
+  const hashed = await hsm.passwords.hash(user.password, { username, role });
   const state = { revision: 1, failures: 0, locked: false };
   return {
     username,
     role,
     ...hashed,
     ...(passwordId && { passwordId }),
-    ...random,
     ...state,
     version: USER_RECORD_VERSION,
   };
@@ -116,25 +114,21 @@ export async function newUser(
 interface NewPassword {
   readonly password: string;
   readonly passwordId?: string | undefined;
-  /** as in `user-create` */
-  readonly random?: boolean | undefined;
 }
 
 /** @param change further changes, applied to the current record after the hashing */
 export async function setPassword(
   hsm: Hsm,
   user: UserRecord,
-  { password, passwordId, random }: NewPassword,
+  { password, passwordId }: NewPassword,
   change: (user: UserRecord) => UserRecord = (now) => now,
 ): Promise<void> {
-  const { username, role: owner } = user;
-  const kind = random ? ({ random: true } as const) : {};
-  const hashed = await hsm.passwords.hash(password, { username, role: owner, ...kind });
+  const hashed = await hsm.passwords.hash(password, user);
   const known = hsm.user(user.username);
   // the user was deleted, replaced or activated during the hashing
   if (!known || known.role !== user.role) throw new KeyspanError('HsmUserNotFound');
   const { random: _random, cost: _cost, passwordId: _passwordId, ...now } = known;
-  const secret = { ...kind, ...hashed, ...(passwordId && { passwordId }) };
+  const secret = { ...hashed, ...(passwordId && { passwordId }) };
   const role = now.role === 'unactivated-admin' ? 'admin' : now.role;
   const revision = now.revision + 1;
   hsm.putUser(

@@ -14,7 +14,7 @@ beforeAll(async () => {
   client = await hsm.connect();
   const session = await host.found(hsm, client);
   for (const username of ['alice', 'bob'] as const) {
-    const user = { username, role: 'crypto-user', password: PASSWORDS.user, random: true };
+    const user = { username, role: 'crypto-user', password: PASSWORDS.user };
     await client.ask('user-create', user, { session });
     sessions[username] = await client.login(username, PASSWORDS.user);
   }

@@ -48,7 +48,7 @@ beforeAll(async () => {
   client = await hsm.connect();
   sessions['admin'] = await host.found(hsm, client);
   for (const username of ['alice', 'bob', 'carol']) {
-    const user = { username, role: 'crypto-user', password: PASSWORDS.user, random: true };
+    const user = { username, role: 'crypto-user', password: PASSWORDS.user };
     await client.ask('user-create', user, as('admin'));
     sessions[username] = await client.login(username, PASSWORDS.user);
   }

@@ -21,7 +21,7 @@ beforeAll(async () => {
   client = await hsm.connect();
   const admin = await host.found(hsm, client);
   for (const username of ['alice', 'bob']) {
-    const fields = { username, role: 'crypto-user', password: PASSWORDS.user, random: true };
+    const fields = { username, role: 'crypto-user', password: PASSWORDS.user };
     await client.ask('user-create', fields, { session: admin });
   }
   await loginAll();

@@ -15,7 +15,7 @@ import { TokenSigner } from '../../../support/hsm/token-signer.js';
 import type { SignedToken, Approval } from '../../../../src/protocol/hsm/user-schemas.js';
 import { refused } from '../../../support/refusal.js';
 
-const PASSWORD = 'the-password-of-a-user';
+const PASSWORD = 'Ks0ThePasswordOfAUser';
 const REQUIRED = refused('HsmQuorumRequired', 'Quorum approval is required for this operation');
 const WRONG = refused(
   'HsmQuorumRefused',
@@ -35,11 +35,11 @@ type Name = keyof typeof signers;
 beforeAll(async () => {
   fixture = await InProcessHsm.founded();
   const before = await fixture.login('admin', PASSWORDS.admin);
-  await fixture.ask('activate', { password: PASSWORD, random: true }, { session: before });
+  await fixture.ask('activate', { password: PASSWORD }, { session: before });
   sessions.admin = await fixture.login('admin', PASSWORD);
   const roles = { admin2: 'admin', admin3: 'admin', alice: 'crypto-user', bob: 'crypto-user' };
   for (const [username, role] of Object.entries(roles)) {
-    await asAdmin('user-create', { username, role, password: PASSWORD, random: true });
+    await asAdmin('user-create', { username, role, password: PASSWORD });
   }
   for (const name of ['admin2', 'alice', 'bob'] as const) {
     sessions[name] = await fixture.login(name, PASSWORD);
@@ -82,7 +82,7 @@ let users = 0;
 /** Creates a user with a name that has not been used yet. */
 const create = (approval?: Approval): Promise<unknown> => {
   users += 1;
-  const user = { username: `u${users}`, role: 'crypto-user', password: PASSWORD, random: true };
+  const user = { username: `u${users}`, role: 'crypto-user', password: PASSWORD };
   return asAdmin('user-create', { ...user, ...(approval && { approval }) });
 };
 
