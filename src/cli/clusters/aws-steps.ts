@@ -151,7 +151,7 @@ export class AwsSteps implements ClusterSteps {
     for (let polls = 0; !hasPassed(deadline); polls++) {
       const found = await find();
       if (found) return found;
-      // the early pauses stay short, because most steps take about a second
+      // the early pauses stay short, because most steps take well under a second
       await pause(pollMs(Math.floor(polls / 4)));
     }
     const failure = `Gave up waiting for ${what}, which did not happen`;

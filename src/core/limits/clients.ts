@@ -63,7 +63,7 @@ export const CLIENT_LIMITS = {
   turn_poll_ms: 100,
   turns_max: 1_024,
   turn_subjects_max: 1_024,
-  cli_state_poll_first_ms: 50,
+  cli_state_poll_first_ms: 10,
   cli_state_poll_max_ms: 2_000,
   /** passwords set with cloudhsm-cli */
   cli_password_min_chars: 8,
