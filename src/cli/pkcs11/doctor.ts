@@ -52,12 +52,20 @@ export async function diagnose(
   home: Home,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<Finding[]> {
+  // `aws --version` takes longer than all other checks together, so they run meanwhile
+  const [applications, installation] = await Promise.all([
+    diagnoseApplications(env),
+    diagnoseInstallation(home, env),
+  ]);
+  return [...installation, ...applications];
+}
+
+async function diagnoseInstallation(home: Home, env: Environment): Promise<Finding[]> {
   const status = await fetchStatus(home);
-  const here = await diagnoseApplications(env);
   const other = givenSocket(env)?.path;
   // a service that has access through a group uses another user's installation
   if (!status && other !== undefined && other !== applicationSocket(home)) {
-    return [await checkOtherUsersSocket(other), ...here];
+    return [await checkOtherUsersSocket(other)];
   }
   const needed = await machine();
   return [
@@ -76,7 +84,6 @@ export async function diagnose(
     ...diagnoseProxy(status, env),
     ...(await diagnoseRedirect(home, status, env)),
     ...needed.filter(({ isFine }) => isFine),
-    ...here,
   ];
 }
 
@@ -90,7 +97,8 @@ export async function diagnoseClient(folder: string, env: Environment): Promise<
 }
 
 async function diagnoseApplications(env: Environment): Promise<Finding[]> {
-  return [...(await modules()), ...tools(env), ...(await diagnoseAwsClients(env))];
+  const [clients, found] = await Promise.all([diagnoseAwsClients(env), modules()]);
+  return [...found, ...tools(env), ...clients];
 }
 
 /**
