@@ -4,12 +4,14 @@ import {
   X509Certificate,
   type KeyObject,
 } from 'node:crypto';
+import { formatBase64 } from '../../core/bytes.js';
 import {
   BACKDATING_MS,
   KMS_ONLY_URI,
   OWN_BACKDATING_MS,
 } from '../../core/client-certificate-format.js';
 import { DAY_MS } from '../../core/clock.js';
+import { encodePem } from '../../core/cryptography/der.js';
 import { importPublicKey } from '../../core/cryptography/spki.js';
 import { Memo } from '../../core/memo.js';
 import { BACKUP_KEY_NAME } from '../../protocol/hsm/frames.js';
@@ -53,6 +55,17 @@ export const authorityNames = new Memo((certificate) => {
   return { name: readSubject(read), spki: read.publicKey.export(SPKI) };
 }, ISSUERS_MAX);
 
+/** Parsing a key takes longer than signing with it, and each test's account gets a certificate. */
+const authorityKeys = new Memo(
+  (pkcs8) => parsePrivateKey(Buffer.from(pkcs8, 'base64')),
+  ISSUERS_MAX,
+);
+
+const toIssuer = ({ certificate, privateKey }: KeyAndCertificate): Issuer => ({
+  ...authorityNames.get(certificate),
+  key: authorityKeys.get(formatBase64(privateKey)),
+});
+
 /**
  * Issues an X.509 certificate.
  * @param options.issuer the issuing CA or, for a self-signed certificate, the subject's private key
@@ -72,9 +85,7 @@ export function issue(options: {
   const { spki, issuer, days, extensions, serial, backdatingMs = OWN_BACKDATING_MS } = options;
   const subject = encodeName(options.subject);
   const parent: Issuer =
-    'certificate' in issuer
-      ? { ...authorityNames.get(issuer.certificate), key: parsePrivateKey(issuer.privateKey) }
-      : { name: subject, spki, key: issuer };
+    'certificate' in issuer ? toIssuer(issuer) : { name: subject, spki, key: issuer };
   const now = options.issuedAtMs ?? Date.now();
   return writeCertificate({
     serial,
@@ -259,4 +270,4 @@ function certifyClientKey(spki: Uint8Array, terms: ClientTerms, serial?: Buffer)
 
 /** Converts a PKCS #8 key from DER to PEM. */
 export const privateKeyPem = (privateKey: Uint8Array): string =>
-  parsePrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString();
+  encodePem('PRIVATE KEY', privateKey);
