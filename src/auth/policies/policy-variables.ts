@@ -58,10 +58,16 @@ const CONDITION_KEY = /^[a-z0-9./-]+:[a-z]/i;
 /** Those of the Serverless Framework have one too. */
 const SERVERLESS = /^(?:aws:(?:region|accountId)$|(?:self|opt|env|sls|param|cf):)/;
 
+const isVariable = (name: string): boolean => CONDITION_KEY.test(name) && !SERVERLESS.test(name);
+
+/** The condition keys that a text uses as variables. */
+export const listVariables = (text: string): string[] =>
+  Array.from(text.matchAll(VARIABLE), ([, , name = '']) => name).filter(isVariable);
+
 /** What is left of a text without IAM's variables and escaped characters. */
 export const removeVariables = (text: string): string =>
   text.replaceAll(VARIABLE, (whole, special: string | undefined, name: string) =>
-    special !== undefined || (CONDITION_KEY.test(name) && !SERVERLESS.test(name)) ? '' : whole,
+    special !== undefined || isVariable(name) ? '' : whole,
   );
 
 /** @returns `undefined` for `${` without a valid variable */

@@ -1,8 +1,9 @@
 // The rules about a template that was not filled in, whose statements never apply.
 import { isRegion } from '../../core/arn.js';
+import { describeUnknownKey } from '../policies/condition-keys.js';
 import type { Identities } from '../policies/identities.js';
 import type { PolicyDocument } from '../policies/policy-document.js';
-import { removeVariables } from '../policies/policy-variables.js';
+import { listVariables, removeVariables } from '../policies/policy-variables.js';
 import { applyRule, noteBreach, type RuledRequest } from '../enforcement.js';
 
 /** Whether an ARN has a placeholder before its last part. */
@@ -40,6 +41,13 @@ export function noteUnknownVariables({ call }: RuledRequest, { statements }: Pol
     for (const text of [...inNames, ...inValues]) {
       const subject = `a policy has ${text}, whose placeholder is no policy variable`;
       noteBreach(call, { rule: 'unknown-variable', subject });
+    }
+    const texts = [...resources.texts, ...conditions.flatMap(({ values }) => values)];
+    for (const name of texts.flatMap(listVariables)) {
+      const absence = describeUnknownKey(name);
+      if (absence === undefined) continue;
+      const subject = `a policy has the variable \${${name}}, but ${absence}`;
+      noteBreach(call, { rule: 'unknown-condition-key', subject });
     }
     for (const arn of arns.filter(isImpossible)) {
       const subject = `a policy has the resource ${arn}, which no ARN can match`;

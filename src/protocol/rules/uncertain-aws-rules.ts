@@ -101,7 +101,7 @@ export const UNCERTAIN_AWS_RULES = {
     kind: 'request',
     outcome,
     title: 'a condition key that its service does not have',
-    problem: 'A policy tests a condition key that does not exist',
+    problem: 'A policy uses a condition key that does not exist',
     reason: 'no request has a value for it, so its statement may never apply, even if it is a Deny',
     advice: "Correct the key's name.",
     source: "AWS's Service Authorization Reference",
