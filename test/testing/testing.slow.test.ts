@@ -1,5 +1,6 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { promisify } from 'node:util';
 import {
   CreateKeyCommand,
   DecryptCommand,
@@ -21,6 +22,8 @@ import { RunningCommand, RunDirectory } from '../support/daemon/run-directory.js
 
 const KEY = '1234abcd-12ab-34cd-56ef-1234567890ab';
 const Plaintext = Buffer.from('letter');
+const KEYSPAN = packageFile('dist/cli/keyspan.cjs');
+const execFileAsync = promisify(execFile);
 
 let keyspan: Keyspan;
 let kms: KMSClient;
@@ -69,6 +72,20 @@ describe('an HSM', () => {
     await keyspan.clearFaults();
     for (const hsm of ['a', 'b']) await keyspan.hsm(hsm).start();
     expect(await pids()).not.toEqual(before);
+  });
+
+  test('of another cluster takes a fault by its id, and loses it with the test', async () => {
+    const cli = (...args: string[]) =>
+      execFileAsync(process.execPath, [KEYSPAN, ...args, '--home', keyspan.home]);
+    const { id, hsms } = JSON.parse(
+      (await cli('cluster', 'create', '--hsms', '1', '--json')).stdout,
+    );
+    const scope = await keyspan.beginTest('other cluster');
+    await scope.fault({ hsm: hsms[0].id, operation: 'encrypt', delay: '5s', optional: true });
+    expect(await scope.faults()).toMatchObject([{ hsm: hsms[0].id, operation: 'encrypt' }]);
+    await scope.stop();
+    expect(await keyspan.faults()).toEqual([]);
+    await cli('cluster', 'delete', id, '--yes');
   });
 
   test('that is unknown causes an error that lists the existing HSMs', async () => {
