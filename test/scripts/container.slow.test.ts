@@ -217,7 +217,7 @@ test('in place of LocalStack, a reset answers after the hooks, which keep their 
 
 test('the image shows its options and its version', () => {
   const { stdout } = contained(`${ENTRY} --help; ${ENTRY} --version`);
-  expect(stdout).toMatch(/^Usage: keyspan up\|start \[options\]\n[^]*\n\d+\.\d+\.\d+\n$/);
+  expect(stdout).toMatch(/^Usage: keyspan up \[options\]\n[^]*\n\d+\.\d+\.\d+\n$/);
 });
 
 test.each([
