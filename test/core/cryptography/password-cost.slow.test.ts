@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { readPasswordCost } from '../../../src/core/cryptography/password-cost.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
-import { HsmHost, PASSWORDS } from '../../support/hsm/hsm-host.js';
+import { HsmHost } from '../../support/hsm/hsm-host.js';
 
 const at = (cost: string): Record<string, string> => ({ KEYSPAN_PASSWORD_COST: cost });
 
@@ -46,7 +46,7 @@ test('an HSM process stores the cost in the records of new users', async () => {
     const client = await hsm.connect();
     const session = await host.found(hsm, client);
     const user = { username: 'alice', role: 'crypto-user' };
-    await client.ask('user-create', { ...user, password: PASSWORDS.user }, { session });
+    await client.ask('user-create', { ...user, password: 'a chosen password' }, { session });
     return (await client.ask('user-extract', user, { session })).sealed.length;
   };
   // records leave an HSM only encrypted, so compare their sizes: `cost: 4` takes six bytes in CBOR
