@@ -1,3 +1,5 @@
+// In CI, authority.test.ts, rotation.test.ts and quotas.slow.test.ts cover the limits.
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { PARTITIONS } from '../../src/core/aws-partitions.js';
 import { callOperator } from '../../src/installation/operator-client.js';

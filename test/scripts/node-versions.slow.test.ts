@@ -1,3 +1,5 @@
+// In CI, the other files run on the Node.js of the machine.
+// @module-tag long
 // @module-tag etcd
 // @module-tag network
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
 // The new cluster is a copy of the past, and the old one may offer no way back.
+// In CI, compare-clusters.slow.test.ts and missing-keys.slow.test.ts cover what a cluster lacks.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 // Each AWS request of prepare and move fails in turn, once.
-// In CI, late-answers.slow.test.ts and runbook-waits.test.ts cover the retries.
+// In CI, runbook-waits.test.ts covers the retries.
 // @module-tag long
 // @module-tag aws-cli
 // @module-tag jq

@@ -1,4 +1,6 @@
 // KMS is eventually consistent, and a connected store's keys may still fail.
+// In CI, runbook-waits.test.ts covers the waits, and key-store-runbook.slow.test.ts a move.
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';

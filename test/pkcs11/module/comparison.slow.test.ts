@@ -1,3 +1,5 @@
+// In CI, softhsm.slow.test.ts and module.slow.test.ts cover the module.
+// @module-tag long
 import { writeSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { data, mechanism, number } from './comparison/arguments.js';

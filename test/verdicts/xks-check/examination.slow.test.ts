@@ -1,4 +1,4 @@
-// In CI, planted-faults.slow.test.ts and rare-faults.slow.test.ts cover the check.
+// In CI, planted-faults.slow.test.ts covers the check.
 // @module-tag long
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -1,4 +1,6 @@
 // Faults that show in few answers, or that depend on earlier requests.
+// In CI, planted-faults.slow.test.ts and load-answers.test.ts cover the check.
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
 import { CLAUSES, examine, type ProxyReport } from '../../../src/verdicts/xks-check/examination.js';
