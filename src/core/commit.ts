@@ -6,6 +6,11 @@
 export interface Compare {
   readonly key: string;
   readonly modRevision: number | null;
+  /**
+   * A further condition, on what only this process knows. The store evaluates it once, when it is
+   * given the commit, and fails with StoreConflict if it is false.
+   */
+  readonly onlyIf?: () => boolean;
 }
 
 /** A new value for a key; with `lease` it is deleted when that store session ends. */

@@ -72,7 +72,7 @@ export function* divideWrites(writes: readonly Write[]): Iterable<CommitPart> {
 
 /**
  * Checks everything about a commit that does not depend on the content of the store.
- * @throws StoreTooLarge
+ * @throws StoreTooLarge, or StoreConflict if the `onlyIf` of a compare is false
  */
 export function checkPart(part: CommitPart): void {
   const max = part.isBulk ? LIMITS.store_bulk_writes_max : LIMITS.store_commit_writes_max;
@@ -91,6 +91,9 @@ export function checkPart(part: CommitPart): void {
         `A value has ${write.value.length} B; at most ${LIMITS.store_value_max_bytes} are allowed.`,
       );
     }
+  }
+  if (part.compares.some(({ onlyIf }) => onlyIf?.() === false)) {
+    throw new KeyspanError('StoreConflict');
   }
 }
 

@@ -100,6 +100,21 @@ export function testStore(kind: string, openStore: () => Promise<Store>): void {
       await expectCode(writeIf(store, [same], deleteOp('a')), 'StoreConflict');
     });
 
+    test("succeeds only if the process's own condition holds when it is given", async () => {
+      const store = await open();
+      let holds = false;
+      const compares = [{ key: 'a', modRevision: null, onlyIf: () => holds }];
+      const part = { compares, writes: [putOp('a')] };
+      await expectCode(store.commit(part), 'StoreConflict');
+      expect(await store.get('a')).toBeUndefined();
+
+      holds = true;
+      const committed = store.commit(part);
+      holds = false;
+      await committed;
+      expect(await store.get('a')).toBeDefined();
+    });
+
     test('succeeds for only one of two writers with the same compare', async () => {
       const store = await open();
       let modRevision: number | null = null;

@@ -69,8 +69,6 @@ export interface LiveEntry {
 const FIRST = { revision: 1, record: null } as const;
 /** How an intent that is only a file reads. Its epoch and purpose come with its commit. */
 const FILED: LedgerEntry = { state: 'intent', epoch: 0, purpose: 'new', proof: null, ...FIRST };
-/** No entry ever has it. */
-const NO_REVISION = Number.MAX_SAFE_INTEGER;
 
 /** A recorded attempt to create a key. */
 export interface Intent {
@@ -215,20 +213,14 @@ export class KeyLedger implements AsyncDisposable {
   }
 
   /** The part of a commit that makes a key live. It fails if the attempt was abandoned. */
-  live(intent: Intent, proof: Uint8Array): CommitPart {
-    const key = this.#key(intent.id);
-    const { epoch, purpose } = intent;
+  live({ id, modRevision, epoch, purpose }: Intent, proof: Uint8Array): CommitPart {
+    const key = this.#key(id);
     const value = encode({ state: 'live', epoch, purpose, ...FIRST, proof });
-    const isOver = (): boolean => intent.modRevision === null && !this.#filed.has(intent.id);
-    const compare = {
-      key,
-      // the store looks the same before a filed intent, and after its abandoned entry has gone
-      get modRevision() {
-        return isOver() ? NO_REVISION : intent.modRevision;
-      },
-    };
+    // A filed intent has no entry, and neither has an abandoned key whose copies are destroyed. The
+    // store cannot tell the two apart, so the intent must still be filed at the commit.
+    const isOpen = (): boolean => modRevision !== null || this.#filed.has(id);
     return {
-      compares: [compare],
+      compares: [{ key, modRevision, onlyIf: isOpen }],
       writes: [{ op: 'put', key, value }],
     };
   }
