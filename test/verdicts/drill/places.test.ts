@@ -8,6 +8,7 @@ import type { PlannedFailure } from '../../../src/protocol/keyspan/drill/drill.j
 import { formatUntried } from '../../../src/verdicts/drill/places/coverage-text.js';
 import { Coverage } from '../../../src/verdicts/drill/places/coverage.js';
 import { describePlace, locateHits } from '../../../src/verdicts/drill/places/hits.js';
+import { Places } from '../../../src/verdicts/drill/places/places.js';
 import { RunQueue } from '../../../src/verdicts/drill/places/run-queue.js';
 import type { DrillPlan } from '../../../src/verdicts/drill/plan.js';
 import { scheduleRuns } from '../../../src/verdicts/drill/schedule.js';
@@ -107,6 +108,25 @@ describe('a program that lacks the handling of one failure at one place', () => 
       const repetition = drill(program, { only: [program.failure], places: [failed[0]!.place!] });
       expect(repetition.rows).toEqual(failed);
     });
+  });
+});
+
+describe("a test's own faults at a place with three calls", () => {
+  const steps = [{ process: 0, action: 'Encrypt', key: 'orders', times: 3 }] as ProgramStep[];
+
+  test.each([
+    [undefined, undefined, 1],
+    [1, undefined, 1],
+    [2, undefined, 1],
+    [3, 'own-fault', 0],
+  ])('at %s of them, the obstacle is %s, and %d place is tried', (count, obstacle, tried) => {
+    const observed = simulate({ steps, naming: 'alias' });
+    const sites = observed.sites!.map((site) => ({ ...site, withOwnFault: count }));
+    const normal = { ...observed, sites };
+    const places = new Places('kms-throttles', normal);
+    expect(places.sites.map((site) => places.findObstacle(site))).toEqual([obstacle]);
+    const [scheduled] = scheduleRuns({ only: ['kms-throttles'] }, normal).failures;
+    expect(scheduled!.places).toHaveLength(tried);
   });
 });
 

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { isTerseTestFailure, showsError } from '../../../src/verdicts/drill/judge/shown-error.js';
+import {
+  isTerseTestFailure,
+  showsError,
+} from '../../../../src/verdicts/drill/judge/shown-error.js';
 
 test.each([
   ['An error occurred (KMSInvalidStateException) when calling Sign', '', true],
