@@ -91,7 +91,7 @@ const testsResource = ({ request, policies }: Authorization): boolean =>
 
 /** @throws AccessDeniedException, as do the next two functions, if the rule is enforced */
 export function requireMultiRegionPermission(parts: AccessParts, request: Request): void {
-  const needed = [linkPermission(request, 'mrk.kms.amazonaws.com')];
+  const needed = unlessRoleExists(parts, linkPermission(request, 'mrk.kms.amazonaws.com'));
   requireOfAccount(parts, request, { rule: 'multi-region-permission', needed });
 }
 

@@ -98,11 +98,14 @@ const CERTAIN_RULES = {
   },
   'multi-region-permission': {
     ...PERMISSION,
-    title: 'creating a multi-Region key without iam:CreateServiceLinkedRole',
-    problem: 'KMS refuses to create a multi-Region key, because a permission is missing',
-    reason: 'KMS requires this permission even if its service-linked role exists',
-    advice: "Add iam:CreateServiceLinkedRole to the caller's policy.",
-    source: 'KMS guide, "Controlling access to multi-Region keys"',
+    doubt: 'real-account',
+    title: 'creating the first multi-Region key without iam:CreateServiceLinkedRole',
+    problem: 'KMS refuses to create the first multi-Region key, because a permission is missing',
+    reason: "KMS uses the caller's permissions to create its service-linked role",
+    advice: "Add iam:CreateServiceLinkedRole to the caller's policy, or create that role first.",
+    source:
+      'KMS guide, "Controlling access to multi-Region keys". Recordings of AWS show that later ' +
+      'keys do not need the permission',
   },
   'key-store-permission': {
     ...PERMISSION,

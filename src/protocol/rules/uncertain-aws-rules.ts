@@ -106,6 +106,21 @@ export const UNCERTAIN_AWS_RULES = {
     advice: "Correct the key's name.",
     source: "AWS's Service Authorization Reference",
   },
+  'missing-set-operator': {
+    kind: 'request',
+    outcome,
+    title: 'a comparison of a multivalued condition key without ForAnyValue or ForAllValues',
+    problem: 'A policy compares a multivalued condition key without a set operator',
+    reason:
+      'such a comparison never matches a request that has the key, even if it is negated. So a ' +
+      'Deny with it protects nothing',
+    advice:
+      'Begin the operator with ForAnyValue: if one value should be enough, or with ' +
+      'ForAllValues: if every value must match.',
+    source:
+      'recordings of AWS, for StringEquals and StringNotEquals on aws:TagKeys. The rule is ' +
+      'inferred for other comparisons and keys',
+  },
   'impossible-resource': {
     kind: 'request',
     outcome,
