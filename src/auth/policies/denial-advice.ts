@@ -18,7 +18,7 @@ import {
 import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
 import { findIntendedCondition, findUnmetConditions } from './intended-conditions.js';
 import { selectByAlias } from './key-aliases.js';
-import { cachedPolicy } from './policy-document.js';
+import { cachedPolicy, type PolicyDocument } from './policy-document.js';
 
 /** One permission that a request needs, with the policies that decide it. */
 export interface Authorization {
@@ -26,6 +26,8 @@ export interface Authorization {
   readonly policies: Policies;
   /** what a statement must name instead of a resource whose id is new with each request */
   readonly resourcePattern?: string | undefined;
+  /** what the reason for a denial begins with */
+  readonly preface?: string;
   /** why the resource policy cannot be changed, if it cannot */
   readonly unchangeable?: string | undefined;
   /** says why a grant that restricts this access does not allow it, if the caller has one */
@@ -66,7 +68,8 @@ function explainWith(checks: readonly Authorization[], wording: Wording): Denial
     const gaps = findGaps(request, policies);
     if (!gaps) return hopeless(describeDenies(request, policies, wording));
     if (gaps.length === 0) continue;
-    const reason = describeGaps(request, policies, gaps, wording);
+    const lacking = describeGaps(request, policies, gaps, wording);
+    const reason = check.preface ? `${check.preface} ${lacking}` : lacking;
     if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
     // a grant can stand in only for these two types of policies
     const couldBeGranted = gaps.includes(RESOURCE) || gaps.includes('identity-based policy');
@@ -99,22 +102,23 @@ function findGaps(request: AccessRequest, given: Policies): PolicyType[] | undef
   }
 }
 
+export function allowEverything(kind: 'key' | 'identity', Principal?: object): PolicyDocument {
+  const Statement = { Effect: 'Allow', Principal, Action: '*', Resource: '*' };
+  return cachedPolicy(JSON.stringify({ Version: '2012-10-17', Statement }), kind);
+}
+
 function fillGap(request: AccessRequest, policies: Policies, gap: PolicyType): Policies {
-  const allow = (kind: 'key' | 'identity', Principal?: object) => {
-    const Statement = { Effect: 'Allow', Principal, Action: '*', Resource: '*' };
-    return cachedPolicy(JSON.stringify({ Version: '2012-10-17', Statement }), kind);
-  };
   switch (gap) {
     case RESOURCE: {
-      const document = allow('key', { AWS: findPolicyHolder(request, policies) });
+      const document = allowEverything('key', { AWS: findPolicyHolder(request, policies) });
       return { ...policies, resource: policies.resource && { ...policies.resource, document } };
     }
     case 'identity-based policy':
-      return { ...policies, identity: [allow('identity')] };
+      return { ...policies, identity: [allowEverything('identity')] };
     case 'permissions boundary':
-      return { ...policies, boundary: allow('identity') };
+      return { ...policies, boundary: allowEverything('identity') };
     case 'session policy':
-      return { ...policies, session: [allow('identity')] };
+      return { ...policies, session: [allowEverything('identity')] };
   }
 }
 

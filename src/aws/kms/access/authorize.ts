@@ -1,5 +1,6 @@
 import { keyArn } from '../../../core/arn.js';
 import {
+  allowEverything,
   DeniedError,
   explainDenial,
   type Authorization,
@@ -12,7 +13,6 @@ import {
 import {
   denyImplicitly,
   evaluate,
-  isWithinLimits,
   ownPolicies,
   type AccessRequest,
   type Decision,
@@ -33,9 +33,12 @@ import { AccessContext, type Access, type AccessDetails } from './access-context
 import { findBackingKeyId } from '../key-stores/key-store-lookup.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import {
-  grantAllows,
+  findCoveringGrant,
+  isForeignGrant,
   readTokens,
   requireKnownTokens,
+  type CoveringGrant,
+  type GrantNeed,
   type IdentityVerdict,
 } from './grant-access.js';
 import { describeNearestGrant } from './nearest-grant.js';
@@ -49,6 +52,8 @@ export interface KeyAuthorization {
   readonly resource: string;
   /** whether the resource is a key that is being created, and so differs with each request */
   readonly isNew?: boolean;
+  /** the store paths of the grants whose tokens are in the request */
+  readonly tokens?: ReadonlySet<string> | undefined;
 }
 
 /**
@@ -122,8 +127,9 @@ export function authorizeKey<A extends KmsAction>(
       (one) =>
         !isGranted(one, evaluate(toAccessRequest(one, one.key.arn), policiesOn(one)), tokens),
     )
-    .map((one) => ({ access: one, resource: one.key.arn }));
-  throw denied(denialMessage(access, key.arn, decision), checks);
+    .map((one) => ({ access: one, resource: one.key.arn, tokens }));
+  const reason = findDenyReason({ access, resource: key.arn, tokens }, decision);
+  throw denied(denialMessage(access, key.arn, reason), checks);
 }
 
 const BY_ID = { isById: true };
@@ -256,6 +262,12 @@ function permissionName(action: string): string {
   return name;
 }
 
+interface GrantOptions {
+  readonly isById?: boolean;
+  /** the caller's own policies, if they are not its present ones */
+  readonly own?: Policies;
+}
+
 /**
  * Whether a grant allows an access that the policies neither allow nor explicitly deny.
  * @param tokens the store paths of the grants whose tokens are in the request
@@ -264,12 +276,20 @@ export function isGranted(
   access: Access & { readonly key: StoredKey },
   decision: Decision,
   tokens?: ReadonlySet<string>,
-  { isById = matchesById(access.kms.identities), own }: { isById?: boolean; own?: Policies } = {},
+  options?: GrantOptions,
 ): boolean {
   if (decision.allowed || decision.kind === 'explicit-deny') return false;
+  const covering = findGrant(access, tokens, options);
+  return covering !== undefined && covering.unmetNeed === undefined;
+}
+
+function findGrant(
+  access: Access & { readonly key: StoredKey },
+  tokens: ReadonlySet<string> | undefined,
+  { isById = matchesById(access.kms.identities), own }: GrantOptions = {},
+): CoveringGrant | undefined {
   const { kms, caller, key, action, details } = access;
-  const policies = (): Policies => own ?? callerPolicies(access);
-  return grantAllows(kms, {
+  return findCoveringGrant(kms, {
     caller,
     key,
     operation: action.slice(PREFIX.length),
@@ -277,9 +297,43 @@ export function isGranted(
     terms: details.grant,
     tokens,
     isById,
-    isDelegated: () => evaluate(toAccessRequest(access, key.arn), policies()).allowed,
-    isWithinLimits: () => isWithinLimits(toAccessRequest(access, key.arn), policies()),
+    satisfies: (need) => {
+      const policies = selectNeeded(need, own ?? callerPolicies(access));
+      return evaluate(toAccessRequest(access, key.arn), policies).allowed;
+    },
   });
+}
+
+/** The policies that decide whether the caller gives a grant what it needs. */
+const selectNeeded = (need: GrantNeed, own: Policies): Policies =>
+  need === 'permission' ? own : { ...own, identity: [allowEverything('identity')] };
+
+/**
+ * If a grant covers a denied access, the caller's own policies have stopped it.
+ * @returns those policies, by which the denial is then explained
+ */
+function findStoppedGrant({
+  access,
+  resource,
+  tokens,
+}: KeyAuthorization): Authorization | undefined {
+  const { key, caller } = access;
+  if (!key) return undefined;
+  const request = toAccessRequest(access, resource);
+  const decision = evaluate(request, policiesOn(access));
+  if (decision.allowed || decision.kind === 'explicit-deny') return undefined;
+  const { grant, unmetNeed } = findGrant({ ...access, key }, tokens) ?? {};
+  if (!grant || !unmetNeed) return undefined;
+  const origin = isForeignGrant(caller.principal, grant) ? ' comes from another account, and' : '';
+  const preface = `Grant ${grant.id}${origin} applies only if the caller's own policies agree.`;
+  return { request, policies: selectNeeded(unmetNeed, callerPolicies(access)), preface };
+}
+
+/** The policy that a denial blames. */
+export function findDenyReason(check: KeyAuthorization, denial: DenyReason): DenyReason {
+  const stopped = findStoppedGrant(check);
+  const decision = stopped && evaluate(stopped.request, stopped.policies);
+  return decision?.allowed === false ? decision : denial;
 }
 
 /** Whether these policies, or else a grant, would allow an access. */
@@ -372,7 +426,7 @@ export function toObserved(
 
 /** Explains the denial of permissions that no grant gives. */
 export const explainChecks = (checks: readonly KeyAuthorization[]): DenialExplanation =>
-  explainDenial(checks.map(toAuthorization));
+  explainDenial(checks.map((check) => findStoppedGrant(check) ?? toAuthorization(check)));
 
 /** Explains why the caller's own policies do not allow an access. */
 export const explainIdentityVerdict = (

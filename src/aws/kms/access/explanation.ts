@@ -13,6 +13,7 @@ import type {
 import type { Access } from './access-context.js';
 import {
   explainChecks,
+  findDenyReason,
   isGranted,
   policiesOn,
   toAccessRequest,
@@ -87,7 +88,7 @@ function explainOne({ access, resource }: KeyAuthorization): PolicyExplanation {
   }
   const reason = decision.allowed
     ? formatPermission(access, resource, explanation)
-    : formatDenial(request, decision);
+    : formatDenial(request, findDenyReason({ access, resource }, decision));
   return { ...result, allowed: decision.allowed, reason };
 }
 

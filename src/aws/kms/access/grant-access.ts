@@ -27,24 +27,59 @@ export interface GrantQuery {
   readonly tokens?: ReadonlySet<string> | undefined;
   /** whether to skip the grants to a deleted principal whose name the caller has */
   readonly isById: boolean;
-  /**
-   * Whether the caller's own policies allow the operation. Grants to a whole account require this.
-   */
-  readonly isDelegated: () => boolean;
-  /** Whether the caller's permissions boundary and session policy allow it. */
-  readonly isWithinLimits: () => boolean;
+  /** whether the caller's own policies give what a grant still needs */
+  readonly satisfies: (need: GrantNeed) => boolean;
 }
 
-/** Whether a grant allows the operation. An explicit deny must already have been ruled out. */
-export function grantAllows(kms: KmsContext, question: GrantQuery): boolean {
+/**
+ * What a grant needs of the caller's own policies.
+ * `limits`: that the permissions boundary and the session policies allow the operation.
+ * `permission`: that an identity policy allows it too.
+ */
+export type GrantNeed = 'limits' | 'permission';
+
+/** A grant that covers a request. */
+export interface CoveringGrant {
+  readonly grant: StoredGrant;
+  /** absent if the grant allows the request */
+  readonly unmetNeed?: GrantNeed;
+}
+
+/**
+ * Whether neither the key nor the grant comes from the caller's account. That account must then
+ * allow the operation too, as it must for a key policy.
+ */
+export const isForeignGrant = ({ account, root }: Principal, grant: StoredGrant): boolean =>
+  account !== grant.account && root !== grant.issuer;
+
+/** @param grantee the one of the caller's names that the grant has */
+function findNeed(
+  principal: Principal,
+  grantee: string,
+  grant: StoredGrant,
+): GrantNeed | undefined {
+  const isToAccount = grantee === principal.root && principal.type !== 'Account';
+  if (isToAccount || isForeignGrant(principal, grant)) return 'permission';
+  // as in a key policy: boundaries and session policies restrict what is granted to a role
+  return grantee === principal.arn && principal.type !== 'Role' ? undefined : 'limits';
+}
+
+/**
+ * Finds a grant that allows the operation, or else the one that needs the least. An explicit deny
+ * must already have been ruled out.
+ */
+export function findCoveringGrant(
+  kms: KmsContext,
+  question: GrantQuery,
+): CoveringGrant | undefined {
   const { caller, key, operation, encryptionContext, tokens } = question;
   const { grants } = kms.records;
-  if (!grants.hasGrants(key)) return false;
+  if (!grants.hasGrants(key)) return undefined;
   const { principal } = caller;
   const { names } = kms.identities.of(principal);
   const sourceArn = caller.origin?.sourceArn;
   const request = comparableRequest({ operation, encryptionContext, sourceArn });
-  const allows = (grant: StoredGrant): boolean =>
+  const covers = (grant: StoredGrant): boolean =>
     meetsConstraints(grant.constraints, request) &&
     isInEffect(kms, grant, tokens) &&
     (operation !== 'CreateGrant' ||
@@ -52,21 +87,20 @@ export function grantAllows(kms: KmsContext, question: GrantQuery): boolean {
     (tokens?.has(grant.path) === true || !kms.faults?.keys?.hides('grant', operation, grant.id));
   const isLost = ({ principalIds }: StoredGrant): boolean =>
     question.isById && isRecreated(kms.identities, principalIds, principal);
-  const isGranted = (grantee: string): boolean => {
+  const own = names ?? principal.names;
+  const stopped: Partial<Record<GrantNeed, CoveringGrant>> = {};
+  for (const grantee of principal.type === 'Account' ? own : [...own, principal.root]) {
     for (const grant of grants.forUse(key, comparablePrincipal(grantee), request)) {
-      if (grantee !== principal.root && isLost(grant)) continue;
       // the index has role ARNs without paths
-      if ((names === undefined || grant.grantee === grantee) && allows(grant)) return true;
+      if (names !== undefined && grant.grantee !== grantee) continue;
+      if (grantee !== principal.root && isLost(grant)) continue;
+      const need = findNeed(principal, grantee, grant);
+      if ((need && stopped[need]) || !covers(grant)) continue;
+      if (!need || question.satisfies(need)) return { grant };
+      stopped[need] = { grant, unmetNeed: need };
     }
-    return false;
-  };
-  for (const name of names ?? principal.names) {
-    if (!isGranted(name)) continue;
-    // as in a key policy: boundaries and session policies restrict what is granted to a role
-    const isDirect = name === principal.arn && principal.type !== 'Role';
-    if (isDirect || question.isWithinLimits()) return true;
   }
-  return principal.type !== 'Account' && isGranted(principal.root) && question.isDelegated();
+  return stopped.limits ?? stopped.permission;
 }
 
 /**
@@ -132,12 +166,18 @@ export function mayRetire(
   verdict: IdentityVerdict,
 ): boolean {
   if (verdict === 'denied') return false;
-  return (
-    isNamed(kms, principal, grant.retiring) ||
-    (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee)) ||
-    (verdict === 'allowed' && isInvolvedAccount(principal, grant))
-  );
+  const isRetiring = isNamedToRetire(kms, principal, grant);
+  if (verdict === 'allowed') return isRetiring || isInvolvedAccount(principal, grant);
+  return isRetiring && !isForeignGrant(principal, grant);
 }
+
+const isNamedToRetire = (
+  kms: Pick<KmsContext, 'identities'>,
+  principal: Principal,
+  grant: StoredGrant,
+): boolean =>
+  isNamed(kms, principal, grant.retiring) ||
+  (grant.operations.includes('RetireGrant') && isNamed(kms, principal, grant.grantee));
 
 /**
  * Authorizes retiring a grant. The key's policy does not apply.
@@ -157,12 +197,18 @@ export function requireRetirable(
     if (!matchesById(kms.identities)) return;
   }
   const who = `User: ${principal.arn} is not authorized to perform: kms:RetireGrant`;
+  const lacksPermission =
+    verdict === 'not allowed' &&
+    isForeignGrant(principal, grant) &&
+    isNamedToRetire(kms, principal, grant);
+  const lacking = lacksPermission ? 'identity-based policy' : 'grant';
   const why =
     verdict === 'denied'
       ? 'with an explicit deny in an identity-based policy'
-      : 'because no grant allows the kms:RetireGrant action';
+      : `because no ${lacking} allows the kms:RetireGrant action`;
   const message = `${who} on resource: ${grant.keyArn} ${why}`;
-  const isUpToPolicies = verdict === 'denied' || isInvolvedAccount(principal, grant);
+  const isUpToPolicies =
+    verdict === 'denied' || lacksPermission || isInvolvedAccount(principal, grant);
   const unrelated = 'The grant lets neither the caller nor its account retire it.';
   throw new DeniedError('AccessDeniedException', message, isUpToPolicies ? explain() : unrelated);
 }

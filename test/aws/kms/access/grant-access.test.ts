@@ -39,7 +39,7 @@ const GRANTEES: [string, string, KmsCaller, boolean][] = [
   ['a user with a path: that user', iam('user/a/bob'), makeCaller(iam('user/a/bob')), true],
   ['a user with a path: one without', iam('user/a/bob'), BOB, false],
   ['a user: the same name elsewhere', iam('user/mallory'), MALLORY, false],
-  ['a user of another account', iam('user/mallory', OTHER_ACCOUNT), MALLORY, true],
+  ['a user of another account', iam('user/mallory', OTHER_ACCOUNT), MALLORY, false],
   ['a role: its session', iam('role/Deploy'), session('Deploy/1'), true],
   ['a role with a path: its session', iam('role/a/b/Deploy'), session('Deploy/1'), true],
   ['a role: the role', iam('role/a/Deploy'), makeCaller(iam('role/a/Deploy')), true],
