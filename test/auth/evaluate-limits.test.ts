@@ -253,14 +253,21 @@ const elements: Row[] = [
     expected: 'explicit deny in an identity-based policy',
   },
   {
-    name: 'a variable before the last part of an ARN is taken literally',
+    name: 'a variable before the last part of an ARN',
     principal: user(OWN),
     identity: [{ ...identityAllow, Resource: 'arn:aws:kms:*:${aws:PrincipalAccount}:key/*' }],
     context: { 'aws:principalaccount': [OWN] },
+    expected: 'allow',
+  },
+  {
+    name: 'such a variable with another value',
+    principal: user(OWN),
+    identity: [{ ...identityAllow, Resource: 'arn:aws:kms:${aws:RequestedRegion}:*:key/*' }],
+    context: { 'aws:requestedregion': ['ap-south-2'] },
     expected: 'no identity-based policy',
   },
   {
-    name: 'in a Deny, such a variable is substituted',
+    name: 'such a variable in a Deny',
     principal: user(OWN),
     identity: [
       identityAllow,

@@ -1,4 +1,5 @@
-import { equalConstantTime, parseBase64 } from '../../core/bytes.js';
+import { isIP } from 'node:net';
+import { parseBase64 } from '../../core/bytes.js';
 import { matchRange, parseAddressRange, unmapAddress } from '../../core/text/addresses.js';
 import {
   readTemplate,
@@ -6,14 +7,15 @@ import {
   patternToString,
   type ConditionContext,
 } from './policy-variables.js';
-import { matchesPattern, matchesArn, type Pattern } from './wildcard.js';
+import { hasArnParts, matchesPattern, matchesArn, type Pattern } from './wildcard.js';
 
 /**
  * Compares a request value with a policy value. A policy variable without a value matches nothing,
  * so negated operators are true, in both Allow and Deny statements (IAM user guide, "Policy
  * variables with no value").
+ * @returns undefined if the policy's value cannot be compared at all, like an ARN without its parts
  */
-export type Test = (given: string, context: ConditionContext) => boolean;
+export type Test = (given: string, context: ConditionContext) => boolean | undefined;
 
 /** Parses a value in a policy; `undefined` if it has the wrong type for the operator. */
 type Reader = (value: string, variables: boolean) => Test | undefined;
@@ -22,6 +24,8 @@ interface Operator {
   readonly read: Reader;
   /** true for operators that are satisfied when nothing matches */
   readonly negated: boolean;
+  /** a request's value that fails this does not satisfy the operator, even a negated one */
+  readonly isComparable?: (given: string) => boolean;
 }
 
 /**
@@ -31,7 +35,7 @@ interface Operator {
  */
 function templated<T>(
   kind: { readonly wildcards: boolean; readonly prepare: (wanted: Pattern) => T | undefined },
-  compare: (wanted: T, given: string) => boolean,
+  compare: (wanted: T, given: string) => boolean | undefined,
 ): Reader {
   return (value, variables) => {
     const template = readTemplate(value, { wildcards: kind.wildcards, variables });
@@ -52,12 +56,13 @@ function templated<T>(
 function typed<T>(
   read: (value: string) => T | undefined,
   compare: (given: T, wanted: T) => boolean,
+  readGiven = read,
 ): Reader {
   return (value) => {
     const wanted = read(value);
     if (wanted === undefined) return undefined;
     return (other) => {
-      const given = read(other);
+      const given = readGiven(other);
       return given !== undefined && compare(given, wanted);
     };
   };
@@ -72,28 +77,39 @@ const pattern = { wildcards: true, prepare: (wanted: Pattern) => wanted };
 const string = templated(text, (wanted, given) => wanted === given);
 const anyCase = templated(lowerCaseText, (wanted, given) => wanted === given.toLowerCase());
 const like = templated(pattern, matchesPattern);
-const arn = templated(pattern, matchesArn);
+const arn = templated(pattern, (wanted, given) =>
+  hasArnParts(wanted) ? matchesArn(wanted, given) : undefined,
+);
 const bool = templated(
   { wildcards: false, prepare: (wanted: Pattern) => readBool(patternToString(wanted)) },
-  (wanted, given) => readBool(given) === wanted,
+  // whatever is not true counts as false
+  (wanted, given) => (readBool(given) ?? 'false') === wanted,
 );
-const binary = typed(parseBase64, equalConstantTime);
+/** AWS compares the text, and not the bytes. */
+const binary: Reader = (value) => (parseBase64(value) ? (given) => given === value : undefined);
 const ip: Reader = (value) => {
   const range = parseAddressRange(unmapAddress(value));
   // AWS's addresses have no zone
   return range && !value.includes('%') ? matchRange(range) : undefined;
 };
-const number = (compare: (given: number, wanted: number) => boolean): Reader =>
-  typed(readNumber, compare);
-const date = (compare: (given: number, wanted: number) => boolean): Reader =>
-  typed(readDate, compare);
+/** @param accepts is given the sign of the request's value minus the policy's */
+const number = (accepts: (order: number) => boolean): Reader =>
+  typed(readNumberText, (given, wanted) => accepts(compareNumbers(given, wanted)));
+const date = (accepts: (order: number) => boolean): Reader =>
+  typed(
+    readDate,
+    (given, wanted) => accepts(given - wanted),
+    // only a request's time may lack its zone
+    (given) => readDate(given) ?? readDate(`${given}Z`),
+  );
 
-const equal = (given: number, wanted: number): boolean => given === wanted;
-const less = (given: number, wanted: number): boolean => given < wanted;
-const lessOrEqual = (given: number, wanted: number): boolean => given <= wanted;
-const greater = (given: number, wanted: number): boolean => given > wanted;
-const greaterOrEqual = (given: number, wanted: number): boolean => given >= wanted;
+const equal = (order: number): boolean => order === 0;
+const less = (order: number): boolean => order < 0;
+const lessOrEqual = (order: number): boolean => order <= 0;
+const greater = (order: number): boolean => order > 0;
+const greaterOrEqual = (order: number): boolean => order >= 0;
 
+const INTEGER = /^[+-]?\d+$/;
 const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
 /** the W3C profile of ISO 8601: anything from a bare year to a full time with a zone */
 const DATE = /^\d{4}(?:-\d\d(?:-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?)?)?$/;
@@ -102,8 +118,14 @@ function readBool(value: string): string | undefined {
   return /^(true|false)$/i.test(value) ? value.toLowerCase() : undefined;
 }
 
-function readNumber(value: string): number | undefined {
-  return NUMBER.test(value) ? Number(value) : undefined;
+function readNumberText(value: string): string | undefined {
+  return NUMBER.test(value) ? value : undefined;
+}
+
+/** Integers are compared exactly, also beyond 2^53. */
+function compareNumbers(left: string, right: string): number {
+  const areIntegers = INTEGER.test(left) && INTEGER.test(right);
+  return areIntegers ? Number(BigInt(left) - BigInt(right)) : Number(left) - Number(right);
 }
 
 /**
@@ -111,10 +133,7 @@ function readNumber(value: string): number | undefined {
  * @returns milliseconds since 1970
  */
 function readDate(value: string): number | undefined {
-  if (!DATE.test(value)) {
-    const seconds = readNumber(value);
-    return seconds === undefined ? undefined : seconds * 1_000;
-  }
+  if (!DATE.test(value)) return NUMBER.test(value) ? Number(value) * 1_000 : undefined;
   const ms = Date.parse(value);
   return Number.isNaN(ms) ? undefined : ms;
 }
@@ -134,6 +153,8 @@ export const describeValue = (operator: string): string =>
 
 const plain = (read: Reader): Operator => ({ read, negated: false });
 const negated = (read: Reader): Operator => ({ read, negated: true });
+const ON_ADDRESSES = { isComparable: (given: string) => isIP(given) !== 0 };
+const ON_ARNS = { isComparable: (given: string) => /^(?:[^:]*:){5}/.test(given) };
 
 /** IAM JSON policy elements: condition operators, except `Null`, which compares no values. */
 export const OPERATORS: ReadonlyMap<string, Operator> = new Map([
@@ -157,10 +178,10 @@ export const OPERATORS: ReadonlyMap<string, Operator> = new Map([
   ['DateGreaterThanEquals', plain(date(greaterOrEqual))],
   ['Bool', plain(bool)],
   ['BinaryEquals', plain(binary)],
-  ['IpAddress', plain(ip)],
-  ['NotIpAddress', negated(ip)],
-  ['ArnEquals', plain(arn)],
-  ['ArnLike', plain(arn)],
-  ['ArnNotEquals', negated(arn)],
-  ['ArnNotLike', negated(arn)],
+  ['IpAddress', { ...plain(ip), ...ON_ADDRESSES }],
+  ['NotIpAddress', { ...negated(ip), ...ON_ADDRESSES }],
+  ['ArnEquals', { ...plain(arn), ...ON_ARNS }],
+  ['ArnLike', { ...plain(arn), ...ON_ARNS }],
+  ['ArnNotEquals', { ...negated(arn), ...ON_ARNS }],
+  ['ArnNotLike', { ...negated(arn), ...ON_ARNS }],
 ]);

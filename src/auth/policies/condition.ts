@@ -1,6 +1,7 @@
 import { localizeArn } from '../../core/arn.js';
 import { OPERATORS, type Test } from './condition-operators.js';
-import type { ConditionContext } from './policy-variables.js';
+import { MULTIVALUED, readTemplate, type ConditionContext } from './policy-variables.js';
+import { hasArnParts } from './wildcard.js';
 
 /** One operator with one key. All conditions of a statement must hold. */
 export interface Condition {
@@ -17,8 +18,14 @@ export interface Condition {
   readonly localizedTests?: readonly Test[];
   /** true for operators such as StringNotEquals, which hold when no value matches */
   readonly negated: boolean;
+  /** a request's value that fails this does not satisfy the condition, even a negated one */
+  readonly isComparable?: ((given: string) => boolean) | undefined;
   readonly ifExists: boolean;
   readonly quantifier: 'one' | 'any' | 'all';
+  /** whether it compares a multivalued key without ForAnyValue or ForAllValues */
+  readonly lacksSetOperator: boolean;
+  /** for an operator that compares ARNs: the values that are none, and have no variable */
+  readonly malformedArns?: readonly string[];
   /**
    * false if a value has the wrong type for the operator, in which case the condition never holds
    */
@@ -50,7 +57,7 @@ export function readCondition(
   } as const;
   if (word === 'Null') {
     if (common.ifExists || set !== undefined) return undefined;
-    return { ...common, negated: false, ...readNull(values) };
+    return { ...common, negated: false, lacksSetOperator: false, ...readNull(values) };
   }
   const known = OPERATORS.get(word);
   if (!known) return undefined;
@@ -60,7 +67,17 @@ export function readCondition(
   // a value may be an ARN of this installation, or the user's own text
   const localizedTests = read(values.map(localizeArn).filter((text, at) => text !== values[at]));
   const isReadable = tests.length === values.length;
-  return { ...common, negated: known.negated, tests, localizedTests, isReadable };
+  const lacksSetOperator = set === undefined && MULTIVALUED.has(common.key);
+  const arns = word.startsWith('Arn') ? values : [];
+  const malformedArns = arns.filter((value) => isMalformedArn(value, options.variables));
+  const { negated, isComparable } = known;
+  const flaws = { isReadable, lacksSetOperator, malformedArns };
+  return { ...common, negated, isComparable, tests, localizedTests, ...flaws };
+}
+
+function isMalformedArn(value: string, variables: boolean): boolean {
+  const fixed = readTemplate(value, { wildcards: true, variables })?.fixed;
+  return fixed !== undefined && !hasArnParts(fixed);
 }
 
 function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReadable'> {
@@ -70,31 +87,50 @@ function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReada
   return { tests: wanted.has('true') ? 'absent' : 'present', isReadable };
 }
 
-/** Whether the condition holds for a request, whatever the statement's effect. Pure. */
-export function holds(condition: Condition, context: ConditionContext): boolean {
+/**
+ * Whether the condition holds for a request. Pure.
+ * @param effect that of its statement. A value that cannot be compared fails closed: it holds in a
+ * Deny, and not in an Allow
+ */
+export function holds(
+  condition: Condition,
+  context: ConditionContext,
+  effect: 'Allow' | 'Deny',
+): boolean {
   const given = context.get(condition.key);
-  const { tests, localizedTests = [], negated, quantifier } = condition;
+  const { tests, localizedTests = [], negated, isComparable, quantifier } = condition;
   // a key without values is absent
   const isAbsent = given === undefined || given.length === 0;
   if (typeof tests === 'string') {
     return tests === 'either' || (tests === 'absent') === isAbsent;
   }
-  // for set operators a single empty string counts as absent
-  if (isAbsent || (quantifier !== 'one' && isEmpty(given))) {
+  if (isAbsent) {
     return condition.ifExists || quantifier === 'all' || (negated && quantifier === 'one');
   }
+  // as AWS was recorded to answer, even for a negated operator and a single value
+  if (condition.lacksSetOperator) return false;
   const isLocalized = localizedTests.length > 0 && !context.isPartitionEnforced;
   const all = isLocalized ? [...tests, ...localizedTests] : tests;
-  const meets = (one: string): boolean => matches(all, one, context) !== negated;
-  // one matching value is enough, but negated operators require that no value matches
+  const meets = (value: string): boolean => {
+    if (isComparable?.(value) === false) return false;
+    const isMatch = matchInOrder(all, value, context);
+    return isMatch === undefined ? effect === 'Deny' : isMatch !== negated;
+  };
+  // Tags whose keys differ in case give a single-valued key several values. One matching value is
+  // then enough, but negated operators require that no value matches.
   const isForAll = quantifier === 'all' || (quantifier === 'one' && negated);
   return isForAll ? given.every(meets) : given.some(meets);
 }
 
-const isEmpty = ([first, ...others]: readonly string[]): boolean =>
-  first === '' && others.length === 0;
-
-function matches(tests: readonly Test[], given: string, context: ConditionContext): boolean {
-  for (const test of tests) if (test(given, context)) return true;
+/** @returns undefined if a value that cannot be compared comes before the first match */
+function matchInOrder(
+  tests: readonly Test[],
+  given: string,
+  context: ConditionContext,
+): boolean | undefined {
+  for (const test of tests) {
+    const isMatch = test(given, context);
+    if (isMatch !== false) return isMatch;
+  }
   return false;
 }

@@ -123,6 +123,8 @@ const quote = (values: readonly string[]): string =>
 export const explainAbsence = ({ part, given }: ExplainedPart): string | undefined =>
   given === null ? describeUnknownKey(part.slice(part.indexOf(' ') + 1)) : undefined;
 
+const mentionFlaw = ({ flaw }: ExplainedPart): string => (flaw ? `, but ${flaw}` : '');
+
 /** Only the operator may read this, because a value can be a secret, such as an external id. */
 export const withValues: Wording = (condition) => {
   const { part, wanted, given } = condition;
@@ -133,7 +135,7 @@ export const withValues: Wording = (condition) => {
   const advice = isPlainHttp
     ? ', so add --tls to "keyspan run", or use the HTTPS URL from "keyspan env --tls"'
     : '';
-  return `${part} ${quote(wanted)}: the request has ${value}${advice}`;
+  return `${part} ${quote(wanted)}: the request has ${value}${advice}${mentionFlaw(condition)}`;
 };
 
 /** `true` and `false` reveal nothing. */
@@ -143,6 +145,7 @@ export const withoutValues: Wording = (condition) => {
   if (isFlag) return withValues(condition);
   const absence = explainAbsence(condition);
   if (absence) return `${part}: ${absence}`;
-  const value = matched ? 'a value that meets it' : 'a value that does not meet it';
-  return `${part}: the request has ${given === null ? 'no value' : value}`;
+  const judged = matched ? 'a value that meets it' : 'a value that does not meet it';
+  const value = condition.flaw ? 'a value' : judged;
+  return `${part}: the request has ${given === null ? 'no value' : value}${mentionFlaw(condition)}`;
 };

@@ -125,8 +125,8 @@ export function evaluate(request: AccessRequest, policies: Policies): Decision {
 }
 
 /**
- * Whether the permissions boundary and session policies permit an access that a grant or a resource
- * policy gives to the principal's role.
+ * Whether the permissions boundary and session policies permit an access that a resource policy
+ * gives to the principal's role.
  */
 export const isWithinLimits = (request: AccessRequest, policies: Policies): boolean =>
   limited(policies, new IndexedMatches(request, policies)).allowed;
@@ -243,9 +243,11 @@ class IndexedMatches implements PolicyMatches {
     return false;
   }
 
-  #applies({ resources, conditions }: Statement): boolean {
+  #applies({ resources, conditions, effect }: Statement): boolean {
     if (!matchesElement(resources, this.#request.resource, this.#context)) return false;
-    for (const condition of conditions) if (!holds(condition, this.#context())) return false;
+    for (const condition of conditions) {
+      if (!holds(condition, this.#context(), effect)) return false;
+    }
     return true;
   }
 

@@ -1,4 +1,5 @@
 import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
+import { describeFlaw } from './condition-flaws.js';
 import { holds } from './condition.js';
 import {
   decide,
@@ -117,11 +118,13 @@ function explainStatement(
     given: [request.resource],
   });
   for (const condition of conditions) {
+    const flaw = describeFlaw(condition);
     parts.push({
       part: `${condition.operator} ${condition.name}`,
-      matched: holds(condition, context),
+      matched: holds(condition, context, effect),
       wanted: condition.values,
       given: context.get(condition.key) ?? null,
+      ...(flaw !== undefined && { flaw }),
     });
   }
   const applies = parts.every(({ matched }) => matched);

@@ -5,6 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { explainInput } from '../../core/text/input-text.js';
+import { findFormatForIam } from './condition-flaws.js';
 import { describeValue } from './condition-operators.js';
 import { readCondition, type Condition } from './condition.js';
 import { indexStatements, type PolicyIndex } from './policy-index.js';
@@ -55,7 +56,34 @@ export function parsePolicy(text: string, kind: PolicyKind): PolicyDocument {
     if (kind === 'key' && !isAll) throw malformed(OTHER_RESOURCE);
     if (resources.texts.some(hasWildcardService)) throw malformed(OPEN_SERVICE);
   }
+  if (kind === 'trust') checkValuesForIam(document);
   return document;
+}
+
+/**
+ * Refuses the values of conditions that IAM does not save, although STS takes them in a session
+ * policy.
+ * @throws MalformedPolicyDocumentException
+ */
+export function checkValuesForIam({ statements }: PolicyDocument): void {
+  for (const [at, statement] of statements.entries()) {
+    for (const condition of statement.conditions) {
+      const format = findFormatForIam(condition);
+      if (format) throw invalidValue(statement, at + 1, condition, format);
+    }
+  }
+}
+
+function invalidValue(
+  { sid }: Statement,
+  number: number,
+  { operator, name }: Condition,
+  format: string,
+): KeyspanError {
+  return malformed(
+    `The condition operator ${operator} has an invalid value. In statement ${number}` +
+      `${sid ? ` (${sid})` : ''}, ${name} needs ${format}.`,
+  );
 }
 
 /**
@@ -154,7 +182,8 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
   if (kind === 'identity' && new Set(sids).size < sids.length) {
     throw malformed('Statement IDs (SID) in a single policy must be unique.');
   }
-  for (const [at, { sid, principals, conditions }] of statements.entries()) {
+  for (const [at, statement] of statements.entries()) {
+    const { principals, conditions } = statement;
     for (const principal of principals?.texts ?? []) {
       const [type, name = ''] = principal.split(' ');
       if (type === 'Service' && !SERVICE.test(name)) throw invalidPrincipals();
@@ -162,13 +191,9 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
     for (const id of principals?.canonicalIds ?? []) {
       if (kind !== 'bucket' || !CANONICAL_ID.test(id)) throw invalidPrincipals();
     }
-    for (const { operator, name, key, quantifier, isReadable } of conditions) {
-      if (!isReadable) {
-        throw malformed(
-          `The condition operator ${operator} has an invalid value. In statement ${at + 1}` +
-            `${sid ? ` (${sid})` : ''}, ${name} needs ${describeValue(operator)}.`,
-        );
-      }
+    for (const condition of conditions) {
+      const { operator, key, quantifier, isReadable } = condition;
+      if (!isReadable) throw invalidValue(statement, at + 1, condition, describeValue(operator));
       const isOpen = quantifier === 'all' && SINGLE_VALUED.test(key);
       // KMS refuses this; IAM accepts it
       if (isOpen && kind === 'key') throw malformed(OVERLY_PERMISSIVE);
@@ -255,9 +280,8 @@ function readResources(
   const texts = strings(given, 'Resource');
   const wrong = texts.find((text) => !RESOURCE.test(text));
   if (wrong !== undefined) throw malformed(`Resource ${wrong} must be in ARN format or "*".`);
-  const restricts = (statement['Effect'] === 'Deny') !== negated;
   const patterns = texts.map(localizeArn).map(completeArn);
-  return buildPatternMatch(texts, patterns, { negated, variables, restricts });
+  return buildPatternMatch(texts, patterns, { negated, variables });
 }
 
 /** Missing parts of an ARN match anything (IAM JSON policy elements: Resource). */
@@ -269,17 +293,14 @@ function completeArn(text: string): string {
 interface PatternOptions {
   readonly negated: boolean;
   readonly variables: boolean;
-  /** whether a match takes access away, as in the Resource of a Deny */
-  readonly restricts?: boolean;
 }
 
 function buildPatternMatch(
   texts: readonly string[],
   patterns: readonly string[],
-  { negated, variables, restricts = false }: PatternOptions,
+  { negated, variables }: PatternOptions,
 ): PatternMatch {
-  const hasVariable = (text: string): boolean =>
-    variables && hasUsableVariable(text, { restricts });
+  const hasVariable = (text: string): boolean => variables && hasUsableVariable(text);
   const isExact = (text: string): boolean => !hasWildcard(text) && !hasVariable(text);
   const inexact = patterns.filter((text) => !isExact(text));
   return {
@@ -298,13 +319,10 @@ function buildPatternMatch(
 
 const VARIABLE_IN_LAST_PART = /^(?:(?!\$\{)[^:]*:){5}.*\$\{/s;
 
-/**
- * IAM's guide supports variables only in the last part of an ARN, but a managed policy has one in
- * the account. In doubt Keyspan denies, so it substitutes those only where a match restricts.
- */
-const hasUsableVariable = (text: string, { restricts }: { readonly restricts: boolean }): boolean =>
+/** Before an ARN's last part, a template's placeholder such as `${AWS::Region}` is plain text. */
+const hasUsableVariable = (text: string): boolean =>
   VARIABLE_IN_LAST_PART.test(text) ||
-  (restricts && text.includes('${') && !removeVariables(text).includes('${'));
+  (text.includes('${') && !removeVariables(text).includes('${'));
 
 function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | undefined {
   if (kind === 'identity') {

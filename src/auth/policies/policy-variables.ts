@@ -18,8 +18,8 @@ export interface PolicyString {
 }
 
 interface Variable {
-  /** a condition key in lower case; `undefined` for keys that cannot be used as variables */
-  readonly key: string | undefined;
+  /** a condition key in lower case */
+  readonly key: string;
   /** the default if the request has no such key */
   readonly fallback: string | undefined;
 }
@@ -37,7 +37,7 @@ export interface TemplateOptions {
  * single value (IAM user guide, "Variables and tags"; the documentation of each key says whether it
  * is multivalued).
  */
-const MULTIVALUED: ReadonlySet<string> = new Set([
+export const MULTIVALUED: ReadonlySet<string> = new Set([
   'aws:calledvia',
   'aws:principalorgpaths',
   'aws:principalservicenameslist',
@@ -48,6 +48,7 @@ const MULTIVALUED: ReadonlySet<string> = new Set([
   'kms:encryptioncontextkeys',
   'kms:grantoperations',
   'kms:resourcealiases',
+  's3:requestobjecttagkeys',
   'sts:transitivetagkeys',
 ]);
 
@@ -80,12 +81,12 @@ export function readTemplate(text: string, reading: TemplateOptions): PolicyStri
   const pieces: (Pattern | Variable)[] = [];
   let end = 0;
   for (const match of text.matchAll(VARIABLE)) {
-    const [whole, special, name, fallback] = match;
+    const [whole, special, name = '', fallback] = match;
     if (text.slice(end, match.index).includes('${')) return undefined;
     pieces.push(literal(text.slice(end, match.index)));
     // an escaped character: `${*}`, `${?}` or `${$}`
     if (special !== undefined) pieces.push(codeUnits(special));
-    else pieces.push({ key: variableKey(name), fallback });
+    else pieces.push({ key: name.trim().toLowerCase(), fallback });
     end = match.index + whole.length;
   }
   if (text.slice(end).includes('${')) return undefined;
@@ -94,15 +95,11 @@ export function readTemplate(text: string, reading: TemplateOptions): PolicyStri
   return { pieces, fixed: isFixed ? (pieces as Pattern[]).flat() : undefined };
 }
 
-function variableKey(name = ''): string | undefined {
-  const key = name.trim().toLowerCase();
-  return MULTIVALUED.has(key) ? undefined : key;
-}
-
 /**
  * Substitutes the variables for one request. Wildcard characters in their values are taken
  * literally.
- * @returns `undefined` if a variable without a default has no value or several values
+ * @returns `undefined` if a variable without a default has no value or several values, or if the
+ * request has a multivalued key that is used as a variable
  */
 export function resolve(template: PolicyString, context: ConditionContext): Pattern | undefined {
   if (template.fixed) return template.fixed;
@@ -112,7 +109,8 @@ export function resolve(template: PolicyString, context: ConditionContext): Patt
       units.push(...piece);
       continue;
     }
-    const values = piece.key === undefined ? undefined : context.get(piece.key);
+    const values = context.get(piece.key);
+    if (values?.length && MULTIVALUED.has(piece.key)) return undefined;
     const value = values?.length === 1 ? values[0] : piece.fallback;
     if (value === undefined) return undefined;
     units.push(...codeUnits(value));

@@ -54,6 +54,15 @@ export function matchesPattern(pattern: Pattern, text: string): boolean {
 /** The number of colons that separate an ARN's parts; the last part may contain more. */
 const ARN_COLONS = 5;
 
+export function hasArnParts(pattern: Pattern): boolean {
+  let end = -1;
+  for (let colon = 0; colon < ARN_COLONS; colon += 1) {
+    end = pattern.indexOf(COLON, end + 1);
+    if (end < 0) return false;
+  }
+  return true;
+}
+
 /** Whether each of the six parts of an ARN matches its part of the pattern. */
 export function matchesArn(pattern: Pattern, arn: string): boolean {
   let from = 0;
@@ -61,8 +70,7 @@ export function matchesArn(pattern: Pattern, arn: string): boolean {
   for (let colon = 0; colon < ARN_COLONS; colon += 1) {
     const end = pattern.indexOf(COLON, from);
     const stop = arn.indexOf(':', begin);
-    if (end < 0 || stop < 0)
-      return end < 0 && stop < 0 && matchesPattern(pattern.slice(from), arn.slice(begin));
+    if (end < 0 || stop < 0) return false;
     if (!matchesPattern(pattern.slice(from, end), arn.slice(begin, stop))) return false;
     from = end + 1;
     begin = stop + 1;

@@ -1,6 +1,11 @@
 // What IAM requires of an identity-based policy before it saves it.
 import type { Identities } from '../policies/identities.js';
-import { malformed, parsePolicy, type PolicyDocument } from '../policies/policy-document.js';
+import {
+  checkValuesForIam,
+  malformed,
+  parsePolicy,
+  type PolicyDocument,
+} from '../policies/policy-document.js';
 import type { RuledRequest } from '../enforcement.js';
 import { checkConditions, checkResources } from './partitions.js';
 import { checkPlaceholders } from './placeholders.js';
@@ -40,6 +45,7 @@ export function parseIdentityPolicy(
  */
 export function checkPolicy(parts: Parts, request: RuledRequest, text: string): PolicyDocument {
   const policy = parseIdentityPolicy(parts, request, text);
+  checkValuesForIam(policy);
   // unlike resource policies, these allow only alphanumeric statement ids
   if (policy.statements.every(({ sid = '' }) => /^[0-9A-Za-z]*$/.test(sid))) return policy;
   throw malformed(

@@ -35,7 +35,12 @@ export function checkResources(
 export function checkConditions(request: RuledRequest, document: PolicyDocument): void {
   const { call } = request;
   noteUnknownVariables(request, document);
-  for (const { name, key, values } of document.statements.flatMap(({ conditions }) => conditions)) {
+  for (const condition of document.statements.flatMap(({ conditions }) => conditions)) {
+    const { operator, name, key, values } = condition;
+    if (condition.lacksSetOperator) {
+      const subject = `a policy compares the multivalued key ${name} with a plain ${operator}`;
+      noteBreach(call, { rule: 'missing-set-operator', subject });
+    }
     const absence = describeUnknownKey(name);
     if (absence) {
       const subject = `a policy has a condition on ${name}, but ${absence}`;

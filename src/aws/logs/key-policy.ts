@@ -47,13 +47,13 @@ const all = (answers: readonly Answer[]): Answer => not(any(answers.map(not)));
 const noVariables = (): ConditionContext => ({ get: () => undefined });
 
 function applies(statement: Statement, use: KeyUse, action: string): Answer {
-  const { principals, actions, resources, conditions } = statement;
+  const { principals, actions, resources, conditions, effect } = statement;
   if (!principals || !matchesElement(actions, action.toLowerCase(), noVariables)) return 'no';
   if (!matchesElement(resources, use.key.arn, noVariables)) return 'no';
   const named = namesLogs(principals, use.region);
   return all([
     principals.negated ? not(named) : named,
-    ...conditions.map((condition) => isMet(condition, use)),
+    ...conditions.map((condition) => isMet(condition, effect, use)),
   ]);
 }
 
@@ -66,7 +66,11 @@ function namesLogs({ everyone, texts }: PrincipalMatch, region: string): Answer 
 }
 
 /** Tries the condition on each request that Logs may send. Any other condition key is unknown. */
-function isMet(condition: Condition, { region, groupArn }: KeyUse): Answer {
+function isMet(
+  condition: Condition,
+  effect: Statement['effect'],
+  { region, groupArn }: KeyUse,
+): Answer {
   const certain = {
     'kms:encryptioncontext:aws:logs:arn': groupArn,
     'aws:principalisawsservice': 'true',
@@ -81,7 +85,7 @@ function isMet(condition: Condition, { region, groupArn }: KeyUse): Answer {
       asked.add(key);
       return values.get(key);
     };
-    return holds(condition, { get });
+    return holds(condition, { get }, effect);
   });
   const needsUnknown = [...asked].some((key) => !Object.hasOwn(fullest, key));
   if (needsUnknown || withFewest !== withAll) return 'maybe';

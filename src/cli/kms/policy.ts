@@ -151,9 +151,10 @@ function formatStatement(statement: ExplainedStatement): string[] {
   return [`  ${number} ${effect}${name}: ${verdict}`, ...unmet];
 }
 
-function formatPart({ part, wanted, given }: ExplainedPart): string {
+function formatPart({ part, wanted, given, flaw }: ExplainedPart): string {
   const has = given === null ? 'no such key' : listed(given);
-  return `      ${printable(part)}: wanted ${listed(wanted)}; the request has ${has}`;
+  const why = flaw ? `, but ${printable(flaw)}` : '';
+  return `      ${printable(part)}: wanted ${listed(wanted)}; the request has ${has}${why}`;
 }
 
 /** Joins values, and quotes those that would be ambiguous. */

@@ -52,6 +52,7 @@ const VOIDING: readonly string[] = [
   'template-placeholder',
   'unknown-variable',
   'unknown-condition-key',
+  'missing-set-operator',
   'impossible-resource',
   'foreign-resources',
 ];

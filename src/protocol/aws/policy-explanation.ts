@@ -41,6 +41,8 @@ export interface ExplainedPart {
   readonly wanted: readonly string[];
   /** the request's values; null if the condition key is absent */
   readonly given: readonly string[] | null;
+  /** why a condition's result does not follow from these values */
+  readonly flaw?: string;
 }
 
 export interface ExplainedStatement {

@@ -4,16 +4,22 @@ import { setAwsPartition } from '../../../src/core/arn.js';
 
 const KEY = 'kms:Some';
 
-function evaluated(operator: string, values: string[], given: string[] | undefined): boolean {
-  const condition = readCondition(operator, KEY, values, { variables: true });
+function evaluated(
+  operator: string,
+  values: string[],
+  given: string[] | undefined,
+  { key = KEY, effect = 'Allow' } = {},
+): boolean {
+  const condition = readCondition(operator, key, values, { variables: true });
   if (!condition) throw new Error(`unknown operator ${operator}`);
   const context = new Map([
     ['aws:username', ['alice']],
     ['aws:tagkeys', ['a']],
     ['aws:securetransport', ['True']],
   ]);
-  if (given) context.set('kms:some', given);
-  return holds(condition, context);
+  if (given) context.set(key.toLowerCase(), given);
+  else context.delete(key.toLowerCase());
+  return holds(condition, context, effect);
 }
 
 const ROLE = 'arn:aws:iam::111122223333:role/a';
@@ -62,6 +68,9 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['NumericLessThan', ['10'], [''], false],
     ['NumericLessThan', ['10'], ['0x1'], false],
     ['NumericNotEquals', ['10'], ['ten'], true],
+    // these two are the same number in floating point
+    ['NumericEquals', ['9007199254740993'], ['9007199254740992'], false],
+    ['NumericLessThan', ['9007199254740993'], ['9007199254740992'], true],
   ],
   Date: [
     ['DateEquals', ['2026-11-30T00:00:00Z'], ['2026-11-30T01:00:00+01:00'], true],
@@ -79,12 +88,14 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['DateGreaterThanEquals', ['2026-11-30T00:00:00Z'], ['2026-11-30T00:00:00Z'], true],
     ['DateGreaterThanEquals', ['2026-11-30T00:00:00Z'], ['2026'], false],
     ['DateGreaterThan', ['2026-11-30T00:00:00Z'], ['tomorrow'], false],
+    ['DateEquals', ['2026-11-30T08:00:00Z'], ['2026-11-30T08:00:00'], true],
   ],
   Bool: [
     ['Bool', ['true'], ['true'], true],
     ['Bool', ['True'], ['true'], true],
     ['Bool', ['false'], ['true'], false],
     ['Bool', ['true'], ['yes'], false],
+    ['Bool', ['false'], ['yes'], true],
     ['Bool', ['${aws:SecureTransport}'], ['true'], true],
     ['Bool', ['${aws:SecureTransport}'], ['false'], false],
     // neither the variable's value nor the request's value is a Boolean
@@ -94,6 +105,8 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['BinaryEquals', ['QmluYXJ5VmFsdWVJbkJhc2U2NA=='], ['QmluYXJ5VmFsdWVJbkJhc2U2NA=='], true],
     ['BinaryEquals', ['QmluYXJ5VmFsdWVJbkJhc2U2NA=='], ['QmluYXJ5'], false],
     ['BinaryEquals', ['QmluYXJ5'], ['no base64!'], false],
+    // the same byte in two spellings
+    ['BinaryEquals', ['YQ=='], ['YR=='], false],
   ],
   IP: [
     ['IpAddress', ['203.0.113.0/24', '2001:db8::/32'], ['203.0.113.7'], true],
@@ -102,6 +115,7 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['NotIpAddress', ['203.0.113.0/24'], ['192.0.2.1'], true],
     ['NotIpAddress', ['203.0.113.0/24'], ['203.0.113.7'], false],
     ['NotIpAddress', ['203.0.113.0/24'], ['::ffff:203.0.113.7'], false],
+    ['NotIpAddress', ['203.0.113.0/24'], ['no address'], false],
   ],
   ARN: [
     ['ArnEquals', ['arn:aws:iam::*:role/*'], [ROLE], true],
@@ -113,6 +127,7 @@ const TYPES: Readonly<Record<string, Row[]>> = {
     ['ArnNotEquals', ['arn:aws:iam::*:role/*'], [ROLE], false],
     ['ArnNotLike', ['arn:aws:iam::*:role/*'], [ROLE], false],
     ['ArnNotLike', ['arn:aws:iam::*:role/b'], [ROLE], true],
+    ['ArnNotLike', ['arn:aws:iam::*:role/b'], ['no ARN'], false],
   ],
   Null: [
     ['Null', ['true'], undefined, true],
@@ -145,13 +160,13 @@ const SETS: Row[] = [
   ['ForAllValues:StringLikeIfExists', ['a*'], ['ab', 'ac'], true],
   ['ForAllValues:NumericLessThan', ['10'], ['1', '10'], false],
   ['ForAnyValue:IpAddress', ['10.0.0.0/8'], ['192.0.2.1', '10.1.2.3'], true],
-  // a single empty string counts as an empty set
-  ['ForAllValues:StringEquals', ['a'], [''], true],
-  ['ForAnyValue:StringNotEquals', ['a'], [''], false],
+  // an empty string is a value like any other
+  ['ForAllValues:StringEquals', ['a'], [''], false],
+  ['ForAnyValue:StringNotEquals', ['a'], [''], true],
+  ['ForAnyValue:StringEquals', [''], [''], true],
   ['ForAllValues:StringEquals', ['a'], ['', ''], false],
   ['StringNotEquals', ['a'], [''], true],
-  // without a set operator, one matching value is enough; a negated operator requires that none
-  // match
+  // tags that differ only in case give a single-valued key two values
   ['StringEquals', ['a'], ['x', 'a'], true],
   ['StringNotEquals', ['a'], ['x', 'a'], false],
 ];
@@ -165,25 +180,30 @@ describe.each(['${aws:userid}', '${aws:TagKeys}'])('%s as a value', (none) => {
     ['StringNotEquals', [none], true],
     ['StringNotEqualsIgnoreCase', [none], true],
     ['StringNotLike', [`${none}*`], true],
-    ['ArnNotEquals', [none], true],
-    ['ArnNotLike', [none], true],
     ['StringNotEqualsIfExists', [none], true],
     ['StringNotEquals', ['a', none], false],
     ['ForAllValues:StringNotLike', [`${none}*`], true],
-    ['ForAnyValue:ArnNotLike', [none], true],
     ['StringEquals', [none], false],
     ['StringEqualsIgnoreCase', [none], false],
     ['StringLike', [`${none}*`], false],
-    ['ArnLike', [none], false],
     ['Bool', [none], false],
     ['StringEqualsIfExists', [none], false],
     ['ForAllValues:StringEquals', [none], false],
     ['ForAnyValue:StringEquals', [none], false],
     ['StringEquals', ['a', none], true],
     ['StringEquals', ["${aws:userid, 'a'}"], true],
-    ['StringNotEquals', ["${aws:TagKeys, 'a'}"], false],
+    ['StringNotEquals', ["${aws:TagKeys, 'a'}"], true],
   ])('%s %j with the value a: %s', (operator, values, expected) => {
     expect(evaluated(operator, values, ['a'])).toBe(expected);
+  });
+
+  test.each([
+    ['ArnLike', false],
+    ['ArnNotEquals', true],
+    ['ArnNotLike', true],
+    ['ForAnyValue:ArnNotLike', true],
+  ])('%s with an ARN: %s', (operator, expected) => {
+    expect(evaluated(operator, [none], [ROLE])).toBe(expected);
   });
 });
 
@@ -244,6 +264,56 @@ describe('a key that is missing from the request', () => {
   });
 });
 
+describe.each([
+  'aws:TagKeys',
+  'kms:ResourceAliases',
+  'kms:EncryptionContextKeys',
+  'kms:GrantOperations',
+])('the multivalued key %s', (key) => {
+  test.each(Object.entries({ ...POSITIVE, ...NEGATED }))(
+    'never meets a plain %s if it is present',
+    (operator, value) => {
+      for (const given of [[value], ['other'], [value, 'other']]) {
+        for (const effect of ['Allow', 'Deny']) {
+          expect(evaluated(operator, [value], given, { key, effect })).toBe(false);
+          expect(evaluated(`${operator}IfExists`, [value], given, { key, effect })).toBe(false);
+        }
+      }
+    },
+  );
+
+  test.each<Row>([
+    ['ForAnyValue:StringEquals', ['a'], ['a', 'b'], true],
+    ['ForAllValues:StringNotEquals', ['a'], ['b'], true],
+    ['Null', ['false'], ['a'], true],
+    ['Null', ['true'], undefined, true],
+    ['StringEquals', ['a'], undefined, false],
+    ['StringNotEquals', ['a'], undefined, true],
+    ['StringEqualsIfExists', ['a'], undefined, true],
+  ])('%s %j with %j: %s', (operator, values, given, expected) => {
+    expect(evaluated(operator, values, given, { key })).toBe(expected);
+  });
+});
+
+test.each<[string, string[], string[] | undefined, boolean, boolean]>([
+  ['ArnLike', ['word'], [ROLE], false, true],
+  ['ArnNotLike', ['word'], [ROLE], false, true],
+  ['ArnEquals', ['arn:aws:iam::*'], [ROLE], false, true],
+  ['ArnLike', ['${aws:username}'], [ROLE], false, true],
+  ['ArnLike', ['word', ROLE], [ROLE], false, true],
+  // a match that comes first decides
+  ['ArnLike', [ROLE, 'word'], [ROLE], true, true],
+  ['ArnLike', ['word'], undefined, false, false],
+])(
+  '%s %j with %j fails closed: %s in an Allow, %s in a Deny',
+  (operator, values, given, ...expected) => {
+    const results = ['Allow', 'Deny'].map((effect) =>
+      evaluated(operator, values, given, { effect }),
+    );
+    expect(results).toEqual(expected);
+  },
+);
+
 test.each([
   '',
   'Equals',
@@ -295,5 +365,5 @@ test.each([
   onTestFinished(() => setAwsPartition('aws'));
   const condition = readCondition('ArnEquals', KEY, [ROLE], { variables: true })!;
   const context = { isPartitionEnforced, get: () => [ROLE.replace('aws', given)] };
-  expect(holds(condition, context)).toBe(isMet);
+  expect(holds(condition, context, 'Allow')).toBe(isMet);
 });

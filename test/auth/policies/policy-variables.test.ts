@@ -34,7 +34,8 @@ describe('a policy variable', () => {
     ['before ${aws:PrincipalTag/none} behind', undefined],
     // a multivalued key cannot be a variable, even when it has only one value
     ['${aws:TagKeys}', undefined],
-    ["${aws:TagKeys, 'x'}", 'x'],
+    ["${aws:TagKeys, 'x'}", undefined],
+    ["${aws:CalledVia, 'x'}", 'x'],
     ['${aws:PrincipalTag/twice}', undefined],
     ['${*}${?}${$}', '*?$'],
     ['$ {x} } ${$}{aws:username}', '$ {x} } ${aws:username}'],

@@ -60,8 +60,7 @@ describe('matchesArn', () => {
     ['arn:aws:iam::*:role/a:*', 'arn:aws:iam::111122223333:role/a:b:c', true],
     ['*', 'arn:aws:iam::111122223333:role/a', false],
     ['arn:aws:iam::*', 'arn:aws:iam::111122223333:role/a', false],
-    ['a:b', 'a:b', true],
-    ['a:b', 'a:c', false],
+    ['a:b', 'a:b', false],
   ])('%s and %s: %s', (pattern, arn, expected) => {
     expect(matchesArn(readPattern(pattern), arn)).toBe(expected);
   });

@@ -113,6 +113,10 @@ const UNCERTAINTIES: [AwsRuleId, Story][] = [
     'unknown-condition-key',
     ({ root }) => root.permit('app', allow('kms:*', when('kms:RequestAliases', 'alias/a'))),
   ],
+  [
+    'missing-set-operator',
+    ({ root }) => root.permit('app', allow('kms:*', when('kms:ResourceAliases', 'alias/a'))),
+  ],
   ...['us-esat-1', 'af-south-1'].map((region): [AwsRuleId, Story] => [
     'service-region',
     ({ root }) => {

@@ -19,6 +19,7 @@ const failing: ExplainedStatement = {
   parts: [
     { part: 'NotAction', matched: false, wanted: ['a', 'b'], given: ['a'] },
     { part: 'Bool aws:SecureTransport', matched: false, wanted: ['false'], given: null },
+    { part: 'StringLike aws:TagKeys', matched: false, wanted: ['*'], given: ['a'], flaw: 'why' },
   ],
 };
 const explanation = { principal: 'p', action: 'a', resource: 'r', allowed: true, reason: 'why' };
@@ -32,6 +33,7 @@ test('explains a decision statement by statement', () => {
       '  2 Deny: does not apply',
       '      NotAction: wanted a, b; the request has a',
       '      Bool aws:SecureTransport: wanted false; the request has no such key',
+      '      StringLike aws:TagKeys: wanted *; the request has a, but why',
       '',
       'ALLOWED: why',
     ].join('\n'),

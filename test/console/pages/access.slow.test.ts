@@ -71,6 +71,17 @@ test("a suggested statement keeps the condition of the role's policy", async () 
   await tab.button('Discard').click();
 });
 
+test('Access points out a comparison that lacks a set operator', async () => {
+  const Condition = { StringEquals: { 'kms:ResourceAliases': 'alias/orders' } };
+  const Statement = [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*', Condition }];
+  const role = { name: 'plain', policies: { own: { Version: '2012-10-17', Statement } } };
+  const seed = { accounts: { '123456789012': { roles: [role] } } };
+  writeFileSync(join(scene.folder, 'plain.json'), JSON.stringify(seed));
+  await run('keyspan up --detach --seed plain.json');
+  await tab.go('access?key=orders&action=kms:Decrypt&principal=role/plain');
+  await tab.sees(/needs ForAnyValue or ForAllValues/, tab.panel('Decision'));
+});
+
 test('Access takes an alias without alias/', async () => {
   await tab.go('access?key=orders&action=KMS:Encrypt');
   await tab.sees(/^Allowed$/, tab.panel('Decision'));

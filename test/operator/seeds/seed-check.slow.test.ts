@@ -56,6 +56,15 @@ test('a Deny for another account and region gets a warning, whose options make i
   expect(second).toMatchObject({ code: 0, stderr: '' });
 });
 
+test('the seed and the check point out a Deny that lacks a set operator', async () => {
+  const Condition = { StringNotEquals: { 'kms:ResourceAliases': 'alias/other' } };
+  const seed = seedRole(allow('kms:*'), { ...denyOn('*'), Condition });
+  const { code, stderr } = await runScript('check --as role/app', seed, ENCRYPT);
+  expect(stderr).toMatch(/Warning: in a seed.* multivalued key kms:ResourceAliases/);
+  expect(stderr).toContain('missing-set-operator');
+  expect(code).toBe(0);
+});
+
 test('a corrected seed ends its finding, and each policy has one of its own', async () => {
   const withResources = (...arns: string[]): string => {
     const policies = arns.map((arn) => toPolicy([denyOn(arn)]));

@@ -124,7 +124,7 @@ function Statement({ statement }: { statement: ExplainedStatement }) {
   );
 }
 
-const Part = ({ part, matched, wanted, given }: ExplainedPart) => (
+const Part = ({ part, matched, wanted, given, flaw }: ExplainedPart) => (
   <li class={matched ? 'part muted' : 'part'}>
     <Shape tone={matched ? 'yes' : 'bad'} />
     <span>
@@ -137,6 +137,7 @@ const Part = ({ part, matched, wanted, given }: ExplainedPart) => (
           but the request has {given ? <code>{given.join(', ')}</code> : 'no such key'}
         </span>
       )}
+      {flaw && <span class="mismatch"> ({flaw})</span>}
     </span>
   </li>
 );
