@@ -56,10 +56,11 @@ export function requireDependent(
   if (!first) return;
   const isUnderTest = caller.principal.isUnderTest ?? identities?.isUnderTest;
   if (!isUncertain && isUnderTest) throw refuse(first.check, first.reason);
-  const lacking = missing.map(({ check }) => check.request.action).join(', ');
+  const actions = [...new Set(missing.map(({ check }) => check.request.action))];
+  const lacking = actions.join(', ');
   const verb = isInDoubt ? 'may lack' : 'lacks';
   const subject = `the caller of ${action} ${verb} ${lacking}`;
-  const advice = `Add ${lacking} to the caller's policy.`;
+  const advice = `Add ${lacking} to the caller's policy, with the resource *.`;
   const breach = { rule, subject, ...(WITH_VARYING_ACTIONS.has(rule) && { advice }) };
   const lacksOnlyLink = missing.every(({ check }) => check.request.action === LINK_ACTION);
   const doubt = linksOnlyOnce && lacksOnlyLink ? 'real-account' : undefined;
@@ -108,28 +109,46 @@ export function requireClusterPermission(parts: AccessParts, request: Request): 
   requireOfAccount(parts, request, { rule: 'cluster-permission', needed });
 }
 
+/** The ids of the existing resources in which a request creates a network resource. */
+export interface NetworkPlace {
+  readonly subnet?: string | undefined;
+  readonly securityGroup?: string | undefined;
+}
+
 /** @throws CloudHsmAccessDeniedException if the rule is enforced */
-export function requireNetworkPermissions(parts: AccessParts, request: Request): void {
+export function requireNetworkPermissions(
+  parts: AccessParts,
+  request: Request,
+  { subnet, securityGroup }: NetworkPlace = {},
+): void {
   const { needs, listed = [] } = NETWORK_ACTIONS[request.action] ?? {};
-  const toPermission = (action: string): Permission => networkPermission(request, action);
+  const uncertain = listed.map((action) => networkPermission(request, action));
   if (needs !== undefined) {
+    const needsOn = (type: string, id: string | undefined): Permission[] =>
+      id === undefined ? [] : [networkPermission(request, needs, `${type}/${id}`)];
     requireOfAccount(parts, request, {
       rule: 'network-permission',
-      needed: [toPermission(needs)],
+      needed: [networkPermission(request, needs), ...needsOn('subnet', subnet)],
       lacksKeys: true,
       code: 'CloudHsmAccessDeniedException',
     });
+    // AWS's reference lists this resource for the action too, but not as required
+    uncertain.push(...needsOn('security-group', securityGroup));
   }
-  requireOfAccount(parts, request, { rule: 'ec2-permission', needed: listed.map(toPermission) });
+  requireOfAccount(parts, request, { rule: 'ec2-permission', needed: uncertain });
 }
 
-function networkPermission({ caller: { region, principal } }: Request, action: string): Permission {
-  const type = action.endsWith('Interface') ? 'network-interface' : 'security-group';
+/** @param name by default, any resource of the type that the action creates or changes */
+function networkPermission(
+  { caller: { region, principal } }: Request,
+  action: string,
+  name = action.endsWith('Interface') ? 'network-interface/*' : 'security-group/*',
+): Permission {
   const hasResource = /^ec2:(?!Describe)/.test(action);
   return {
     action,
-    resource: hasResource ? formatArn('ec2', region, principal.account, `${type}/*`) : '*',
-    // AWS also checks the subnet or the VPC
+    resource: hasResource ? formatArn('ec2', region, principal.account, name) : '*',
+    // one statement then covers all resources of the action
     pattern: '*',
     conditions: () => [['ec2:region', [region]]],
   };

@@ -5,13 +5,16 @@ import {
 } from '../../auth/policies/action-conditions.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import { authorize, type Permission } from '../../auth/policies/account-access.js';
+import type { NetworkPlace } from '../../auth/rules/dependent-permissions.js';
 import type { AwsCaller } from '../endpoint/service.js';
+import { ownClusters } from './clusters.js';
 import type { CloudHsmParts } from './operation.js';
 import { isOwnResource } from './tags.js';
 import { lastPart } from '../../core/arn.js';
 
 /** The fields of CloudHSM requests that authorization reads. */
 interface AccessFields {
+  readonly AvailabilityZone?: string;
   readonly BackupId?: string;
   readonly ClusterId?: string;
   readonly DestinationRegion?: string;
@@ -88,6 +91,18 @@ async function ownTags(
 ): Promise<readonly Tag[]> {
   const id = lastPart(resource);
   return isOwnResource(parts, id, caller) ? await parts.tags.of(id) : [];
+}
+
+/** Where CreateHsm creates its network interface. */
+export function locateInNetwork(
+  parts: CloudHsmParts,
+  { action, params }: { action: string; params: object },
+  caller: AwsCaller,
+): NetworkPlace {
+  const { ClusterId, AvailabilityZone } = asAccessFields(params);
+  if (action !== 'CreateHsm' || AvailabilityZone === undefined) return {};
+  const record = ownClusters(parts, caller).find((view) => view.record.id === ClusterId)?.record;
+  return { subnet: record?.subnets[AvailabilityZone], securityGroup: record?.securityGroupId };
 }
 
 /** The ARN pattern of a resource that is being created and has no id yet. */

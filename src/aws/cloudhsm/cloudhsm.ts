@@ -10,7 +10,7 @@ import { getPlan, parseStructure } from '../codecs/parser.js';
 import { publicError } from '../endpoint/response.js';
 import { auditedOperations, type AuditOptions } from '../endpoint/audited-operations.js';
 import type { AwsCaller, AwsOperations } from '../endpoint/service.js';
-import { authorizeRequest, getResourceArn } from './access.js';
+import { authorizeRequest, getResourceArn, locateInNetwork } from './access.js';
 import { BACKUP_ACTIONS } from './backups.js';
 import { CLUSTER_ACTIONS } from './clusters.js';
 import { LIFECYCLE_ACTIONS } from './lifecycle.js';
@@ -95,7 +95,11 @@ async function authorize(parts: CloudHsmParts, { parsed, caller, call }: Request
   await authorizeRequest(parts, parsed, caller);
   const { action } = parsed;
   if (action === 'CreateCluster') requireClusterPermission(parts, { action, caller, call });
-  requireNetworkPermissions(parts, { action, caller, call });
+  requireNetworkPermissions(
+    parts,
+    { action, caller, call },
+    locateInNetwork(parts, parsed, caller),
+  );
 }
 
 /**

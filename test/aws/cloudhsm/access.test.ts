@@ -30,7 +30,7 @@ const TagList = [{ Key: 'env', Value: 'prod' }];
 async function scene(Statement: object[]) {
   const log = await AuditLog.open(temporaryDirectory());
   onTestFinished(() => log[Symbol.asyncDispose]());
-  const cluster = clusterRecord(location);
+  const cluster = clusterRecord({ ...location, subnets: { [`${REGION}a`]: 'subnet-fd54af9b' } });
   const backup = backupRecord(location);
   const tags = new ResourceTags(new MemoryStore());
   for (const { id } of [cluster, backup]) await tags.add(id, [{ key: 'env', value: 'prod' }]);
@@ -132,4 +132,16 @@ test('creating with tags needs permission to tag', async () => {
   expect(await ask('TagResource')).toBe('done');
   const other = { TagList: [{ Key: 'env', Value: 'test' }] };
   expect(await ask('TagResource', other)).toMatch(/^CloudHsmAccessDenied/);
+});
+
+test.each([
+  [['network-interface/*'], true],
+  [['network-interface/*', 'subnet/subnet-other'], true],
+  [['network-interface/*', 'subnet/*'], false],
+])('CreateHsm with the EC2 resources %j lacks its subnet: %s', async (resources, isRefused) => {
+  const inEc2 = resources.map((resource) => allow(['ec2:*'], `arn:aws:ec2:*:*:${resource}`));
+  const { ask, cluster } = await scene([allow(), ...inEc2]);
+  const subnet = `arn:aws:ec2:${REGION}:${ACCOUNT}:subnet/${cluster.subnets[`${REGION}a`]}`;
+  const refusal = `ec2:CreateNetworkInterface on resource: ${subnet} `;
+  expect((await ask('CreateHsm')).includes(refusal)).toBe(isRefused);
 });

@@ -161,10 +161,7 @@ export const BREACHES: [AwsRuleId, RegExp, Story][] = [
   [
     'multi-region-permission',
     /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
-    async ({ root }) => {
-      await root.createKey({ MultiRegion: true });
-      await (await appWith(root, allow('kms:*'))).createKey({ MultiRegion: true });
-    },
+    async ({ root }) => (await appWith(root, allow('kms:*'))).createKey({ MultiRegion: true }),
   ],
   [
     'cluster-permission',

@@ -17,6 +17,7 @@ export const OPT_IN_RULES: readonly AwsRuleId[] = [
   'grant-principal',
   'trust-policy-principal',
   'bucket-policy-principal',
+  'multi-region-permission',
   'cluster-permission',
   'parameter-partition',
 ];

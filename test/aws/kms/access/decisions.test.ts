@@ -99,14 +99,21 @@ test("a denial gives another account no key's ARN that it did not know", async (
   );
 });
 
-test('a multi-Region key needs a permission in IAM, which can end on the simulated clock', async () => {
+test('only the first multi-Region key needs a permission in IAM, by the simulated clock', async () => {
   const { at, attempt, setIdentity } = await openAccessScene({ enforce: true });
-  const end = new Date(at.time.simulated + 60_000).toISOString();
-  const Condition = { DateLessThan: { 'aws:CurrentTime': end } };
+  const name = 'mrk.kms.amazonaws.com/AWSServiceRoleForKeyManagementServiceMultiRegionKeys';
+  const role = makeCaller(`arn:aws:iam::${ACCOUNT}:role/aws-service-role/${name}`);
+  setIdentity(role, { arn: undefined });
+  const start = new Date(at.time.simulated + 60_000).toISOString();
+  const Condition = { DateGreaterThan: { 'aws:CurrentTime': start } };
   setIdentity(ALICE, { policies: [allowing('kms:*'), allowing('iam:*', { Condition })] });
-  expect(await attempt('CreateKey', { MultiRegion: true })).toBe('done');
-  at.time.simulated += 120_000;
   expect(await attempt('CreateKey', { MultiRegion: true })).toBe(DENIED);
+  at.time.simulated += 120_000;
+  expect(await attempt('CreateKey', { MultiRegion: true })).toBe('done');
+
+  setIdentity(role, {});
+  setIdentity(ALICE, { policies: [allowing('kms:*'), allowing('iam:*', { Effect: 'Deny' })] });
+  expect(await attempt('CreateKey', { MultiRegion: true })).toBe('done');
 });
 
 test("a denial's audit record names the key or alias that was asked for", async () => {
