@@ -68,7 +68,7 @@ const TEXT_MATCHES = {
 /** A comment about a whole file is written with `//`, at its top. */
 const DETACHED_COMMENT = /^\/\*\*(?:(?!\*\/).)*\*\/\n(?:\n|\/\*\*|import )/ms;
 const REMINDERS = /\b(?:FIXME|XXX|TODO)\b/;
-const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b\/?/;
+const PLACES = /\.\.\/shared(?![\w-])|(?<![\w.])\/(?:work|root|Users|home\/(?!runner))\b(?!-)\/?/;
 
 describe('the project', () => {
   test('follows its import rules', () => {

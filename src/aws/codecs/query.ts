@@ -62,8 +62,9 @@ function readValue(shape: Shape, parameters: QueryParameters, name: string): unk
   const text = parameters.get(name);
   if (text === undefined) return undefined;
   if (shape.kind === 'integer') {
-    if (/^[+-]?\d{1,15}$/.test(text)) return Number(text);
-    throw malformed(`${name} is not a number.`);
+    const value = /^[+-]?\d{1,15}$/.test(text) ? Number(text) : NaN;
+    if (value >= -(2 ** 31) && value < 2 ** 31) return value;
+    throw malformed(`${name} is not an integer of 32 bits.`);
   }
   if (shape.kind === 'boolean') {
     if (text === 'true' || text === 'false') return text === 'true';

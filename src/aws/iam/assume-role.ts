@@ -120,8 +120,10 @@ export async function assumeRole(
     durationSeconds: DurationSeconds,
     minimumTokenBytes: params.MinimumSessionTokenSize,
   });
+  const hasPackedParts = params.Policy !== undefined || policyArns.length > 0 || tags.length > 0;
   return {
     ...describeCredentials(credentials),
+    PackedPolicySize: hasPackedParts ? measureUtilization(credentials) : undefined,
     AssumedRoleUser: { AssumedRoleId: `${role.id}:${RoleSessionName}`, Arn: arn },
     SourceIdentity: sourceIdentity,
   };
@@ -324,8 +326,9 @@ export const describeCredentials = (credentials: SessionCredentials): QueryResul
     Expiration: new Date(credentials.expiresAtMs),
   },
   SessionTokenSize: credentials.sessionToken.length,
-  SessionTokenUtilization: Math.min(
-    100,
-    Math.ceil((100 * credentials.sessionToken.length) / LIMITS.session_token_max_bytes),
-  ),
+  SessionTokenUtilization: measureUtilization(credentials),
 });
+
+/** The token's size as a percentage of the largest one. */
+const measureUtilization = ({ sessionToken }: SessionCredentials): number =>
+  Math.min(100, Math.ceil((100 * sessionToken.length) / LIMITS.session_token_max_bytes));

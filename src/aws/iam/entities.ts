@@ -117,6 +117,10 @@ export function requirePolicy({ directory }: IamParts, account: string, arn: str
     const message = 'Cannot attach a Service Role Policy to a Customer Role.';
     throw new KeyspanError('PolicyNotAttachable', message);
   }
+  if (awsManagedDocument(arn) && getPolicyPath(arn) === '/root-task/') {
+    const message = `Policy ${arn} is only for the sessions of sts:AssumeRoot.`;
+    throw new KeyspanError('PolicyNotAttachable', message);
+  }
   if (awsManagedDocument(arn)) return { compares: [], writes: [] };
   requirePolicyArn(arn);
   const policy = directory.managed(arn);
@@ -177,25 +181,42 @@ export function requirePolicyArn(arn: string): void {
   if (!isPolicyArn(arn)) throw new KeyspanError('InvalidInput', `ARN ${arn} is not valid.`);
 }
 
-/** Returns an error message if tag keys are duplicated (ignoring case) or reserved. */
-export function tagProblem(keys: readonly string[]): string | undefined {
-  const known = new Set(keys.map((key) => key.toLowerCase()));
-  if (known.size !== keys.length) {
-    return 'Duplicate tag keys found. Please note that Tag keys are case insensitive.';
+/** Maps the keys that name the same tag to the same text. */
+type TagIdentity = (key: string) => string;
+/** for users, roles and sessions */
+const ANY_CASE: TagIdentity = (key) => key.toLowerCase();
+/** for policies and instance profiles (IAM user guide, "Tags for IAM resources") */
+export const EXACT_CASE: TagIdentity = (key) => key;
+
+/** Returns an error message if tag keys are duplicated or reserved. */
+export function tagProblem(keys: readonly string[], identify = ANY_CASE): string | undefined {
+  if (new Set(keys.map(identify)).size !== keys.length) {
+    const rule = identify === ANY_CASE ? ' Please note that Tag keys are case insensitive.' : '';
+    return `Duplicate tag keys found.${rule}`;
   }
-  const isReserved = [...known].some((key) => key.startsWith('aws:'));
+  const isReserved = keys.some((key) => key.toLowerCase().startsWith('aws:'));
   return isReserved ? 'aws: prefixed tag key names are not allowed for external use.' : undefined;
 }
 
+/** @throws InvalidInput if an action that only adds tags has none */
+export function requireTags(given: NonNullable<RequestTags>): NonNullable<RequestTags> {
+  if (given.length > 0) return given;
+  throw new KeyspanError('InvalidInput', 'The list of tags must not be empty.');
+}
+
 /**
- * Adds tags, replacing those with the same key (ignoring case).
+ * Adds tags, replacing those with the same key.
  * @throws InvalidInput, LimitExceededException
  */
-export function mergeTags(present: readonly Tag[], given: NonNullable<RequestTags>): Tag[] {
-  const problem = tagProblem(given.map(({ Key }) => Key));
+export function mergeTags(
+  present: readonly Tag[],
+  given: NonNullable<RequestTags>,
+  identify = ANY_CASE,
+): Tag[] {
+  const keys = given.map(({ Key }) => Key);
+  const problem = tagProblem(keys, identify);
   if (problem !== undefined) throw new KeyspanError('InvalidInput', problem);
-  const added = new Set(given.map(({ Key }) => Key.toLowerCase()));
-  const kept = present.filter(({ key }) => !added.has(key.toLowerCase()));
+  const kept = withoutTags(present, keys, identify);
   const merged = [...kept, ...given.map(({ Key, Value }) => ({ key: Key, value: Value }))];
   if (merged.length > LIMITS.iam_tags_max) {
     throw limitExceeded(`Cannot exceed quota for TagsPerResource: ${LIMITS.iam_tags_max}`);
@@ -206,7 +227,11 @@ export function mergeTags(present: readonly Tag[], given: NonNullable<RequestTag
 export const describeTags = (tags: readonly Tag[]): { Key: string; Value: string }[] =>
   tags.map(({ key, value }) => ({ Key: key, Value: value }));
 
-export function withoutTags(present: readonly Tag[], keys: readonly string[]): Tag[] {
-  const gone = new Set(keys.map((key) => key.toLowerCase()));
-  return present.filter(({ key }) => !gone.has(key.toLowerCase()));
+export function withoutTags(
+  present: readonly Tag[],
+  keys: readonly string[],
+  identify = ANY_CASE,
+): Tag[] {
+  const gone = new Set(keys.map(identify));
+  return present.filter(({ key }) => !gone.has(identify(key)));
 }

@@ -3,6 +3,7 @@ import { newPolicyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
 import { awsManagedPolicy, listAwsManagedPolicies } from '../../auth/policies/aws-managed.js';
+import { DeniedError } from '../../auth/policies/denial-advice.js';
 import {
   absent,
   defaultVersion,
@@ -21,11 +22,13 @@ import {
   simulatedSeconds,
   deleteConflict,
   encodePolicy,
+  EXACT_CASE,
   limitExceeded,
   mergeTags,
   noSuchEntity,
   part,
   requirePolicyArn,
+  requireTags,
   describeTags,
   toDate,
   indexPolicyUses,
@@ -44,6 +47,8 @@ type Version = ManagedRecord['versions'][number];
 interface PolicyParams {
   readonly PolicyArn: string;
 }
+
+const USAGE_FILTER = { PolicyUsageFilter: oneOf('PermissionsPolicy', 'PermissionsBoundary') };
 
 /**
  * The actions on managed policies and their versions. AWS managed policies can only be read and
@@ -78,7 +83,7 @@ export const MANAGED_ACTIONS: IamActions = {
         path,
         createdAt,
         updatedAt: createdAt,
-        tags: mergeTags([], Tags),
+        tags: mergeTags([], Tags, EXACT_CASE),
         versions: [{ id: 'v1', text, createdAt, isDefault: true }],
         nextVersion: 2,
         ...(Description !== undefined && { description: Description }),
@@ -135,11 +140,12 @@ export const MANAGED_ACTIONS: IamActions = {
       Scope: oneOf('All', 'AWS', 'Local'),
       OnlyAttached: BOOLEAN,
       PathPrefix: field.POLICY_PATH,
+      ...USAGE_FILTER,
       ...field.page,
     },
     access: on.list('policy'),
     run: (parts, params, { principal: { account } }) => {
-      const { PathPrefix = '/', Scope = 'All', OnlyAttached = false } = params;
+      const { PathPrefix = '/', Scope = 'All', OnlyAttached = false, PolicyUsageFilter } = params;
       // an account's policy may have the same name as an AWS managed one
       const getSortName = (arn: string): string => `${lastPart(arn)} ${arn}`;
       const all = parts.directory.derive(`${Scope} policies ${account}`, () => {
@@ -150,7 +156,7 @@ export const MANAGED_ACTIONS: IamActions = {
       const findUses = indexPolicyUses(parts, account);
       const isWanted = (arn: string): boolean =>
         getPolicyPath(arn).startsWith(PathPrefix) &&
-        (!OnlyAttached || findUses(arn).attachedTo.length > 0);
+        (!OnlyAttached || selectUsers(findUses(arn), PolicyUsageFilter).length > 0);
       const { items, fields } = getPage(all, params, getSortName, isWanted);
       const described = items.map((arn) => {
         const policy = parts.directory.managed(arn);
@@ -226,15 +232,15 @@ export const MANAGED_ACTIONS: IamActions = {
     request: { ...field.managed, Tags: required(field.TAGS) },
     access: on.policy(...TAGS),
     run: (parts, params, caller) =>
-      changePolicy(parts, params, caller, ({ tags }) => ({ tags: mergeTags(tags, params.Tags) })),
+      changeTags(parts, params, caller, (tags) =>
+        mergeTags(tags, requireTags(params.Tags), EXACT_CASE),
+      ),
   }),
   UntagPolicy: action({
     request: { ...field.managed, TagKeys: required(field.TAG_KEYS) },
     access: on.policy(UNTAGGED),
     run: (parts, params, caller) =>
-      changePolicy(parts, params, caller, ({ tags }) => ({
-        tags: withoutTags(tags, params.TagKeys),
-      })),
+      changeTags(parts, params, caller, (tags) => withoutTags(tags, params.TagKeys, EXACT_CASE)),
   }),
   ListPolicyTags: action({
     request: { ...field.managed, ...field.page },
@@ -247,7 +253,7 @@ export const MANAGED_ACTIONS: IamActions = {
       ...field.managed,
       EntityFilter: oneOf('User', 'Role', 'Group', 'LocalManagedPolicy', 'AWSManagedPolicy'),
       PathPrefix: field.PATH,
-      PolicyUsageFilter: oneOf('PermissionsPolicy', 'PermissionsBoundary'),
+      ...USAGE_FILTER,
       ...field.page,
     },
     access: on.policy(),
@@ -257,10 +263,8 @@ export const MANAGED_ACTIONS: IamActions = {
       readPolicy(parts, params, caller);
       const getSortName = ({ kind, name }: PolicyHolder): string => `${kind}/${name}`;
       const all = parts.directory.derive(`${PolicyUsageFilter} ${account} ${arn}`, () => {
-        const { attachedTo, bounds } = indexPolicyUses(parts, account)(arn);
-        const holders = PolicyUsageFilter === 'PermissionsBoundary' ? [] : attachedTo;
-        const bounded = PolicyUsageFilter === 'PermissionsPolicy' ? [] : bounds;
-        return sortedByName([...new Set([...holders, ...bounded])], getSortName);
+        const uses = indexPolicyUses(parts, account)(arn);
+        return sortedByName(selectUsers(uses, PolicyUsageFilter), getSortName);
       });
       const isWanted = ({ path, kind }: PolicyHolder): boolean =>
         path.startsWith(PathPrefix) && (EntityFilter?.toLowerCase() ?? kind) === kind;
@@ -278,9 +282,16 @@ export const MANAGED_ACTIONS: IamActions = {
   }),
 };
 
+/** Those who use a policy in the way that PolicyUsageFilter names, or else in either way. */
+function selectUsers({ attachedTo, bounds }: PolicyUses, usage?: string): PolicyHolder[] {
+  const holders = usage === 'PermissionsBoundary' ? [] : attachedTo;
+  const bounded = usage === 'PermissionsPolicy' ? [] : bounds;
+  return [...new Set([...holders, ...bounded])];
+}
+
 /**
  * Finds a managed policy in the caller's account.
- * @throws NoSuchEntity
+ * @throws NoSuchEntity; AccessDeniedException for a policy of AWS
  */
 function requireManagedPolicy(
   { directory }: IamParts,
@@ -290,6 +301,9 @@ function requireManagedPolicy(
   requirePolicyArn(PolicyArn);
   const policy = directory.managed(PolicyArn);
   if (policy?.account === principal.account) return policy;
+  if (awsManagedPolicy(PolicyArn) !== undefined) {
+    throw new DeniedError('AccessDeniedException', `Only AWS can change the policy ${PolicyArn}.`);
+  }
   throw noSuchEntity(`Policy ${PolicyArn} was not found.`);
 }
 
@@ -392,6 +406,19 @@ const changeVersions = (
     const nextVersion = policy.nextVersion + (isAdded ? 1 : 0);
     return { versions, nextVersion, updatedAt: simulatedSeconds(parts) };
   });
+
+/** @throws InvalidInput for a policy of AWS */
+function changeTags(
+  parts: IamParts,
+  params: PolicyParams,
+  caller: AwsCaller,
+  to: (tags: ManagedRecord['tags']) => ManagedRecord['tags'],
+): Promise<QueryResult> {
+  if (awsManagedPolicy(params.PolicyArn) !== undefined) {
+    throw new KeyspanError('InvalidInput', 'An AWS managed policy cannot have tags.');
+  }
+  return changePolicy(parts, params, caller, ({ tags }) => ({ tags: to(tags) }));
+}
 
 async function changePolicy(
   parts: IamParts,

@@ -29,11 +29,11 @@ export function getPage<T>(
     throw new KeyspanError('ValidationException', 'Invalid Marker.');
   }
   const rest: T[] = [];
-  let at = findFirstAfter(all, (item) => sortKey(getName(item)) > (after ?? ''));
+  let at = findFirstAfter(all, (item) => sortKey(getName(item)) > sortKey(after ?? ''));
   for (; at < all.length && rest.length <= MaxItems; at += 1) {
     if (isWanted(all[at] as T)) rest.push(all[at] as T);
   }
-  const { items, next } = firstPage(rest, MaxItems, (last) => sortKey(getName(last)));
+  const { items, next } = firstPage(rest, MaxItems, getName);
   const isLast = next === undefined;
   return { items, fields: isLast ? { IsTruncated: false } : { IsTruncated: true, Marker: next } };
 }
@@ -50,8 +50,8 @@ export const pageUnderPath = <T extends { readonly name: string; readonly path: 
     ({ path }) => path.startsWith(PathPrefix),
   );
 
-/** Names sort case-insensitively. */
-const sortKey = (name: string): string => name.toLowerCase();
+/** Names sort case-insensitively. Their case decides only between namesakes. */
+const sortKey = (name: string): string => `${name.toLowerCase()}\0${name}`;
 
 /** Sorts a list for `getPage`. */
 export const sortedByName = <T>(all: readonly T[], getName: (item: T) => string): T[] =>

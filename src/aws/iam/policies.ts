@@ -1,5 +1,6 @@
 import { lastPart } from '../../core/arn.js';
 import type { CommitPart } from '../../core/commit.js';
+import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
   putHolder,
@@ -29,6 +30,7 @@ import {
   requireGroup,
   requireModifiableRole,
   requireRole,
+  requireTags,
   requireUser,
   type IamActions,
   type IamParts,
@@ -38,6 +40,8 @@ import { checkPolicy, policyLength } from '../../auth/rules/identity-policies.js
 import * as field from './fields.js';
 import { getPage, sortedByName, tagPage } from './pagination.js';
 import { action, type QueryResult } from './query-service.js';
+
+type InlinePolicy = PolicyHolder['policies'][number];
 
 type Title = 'User' | 'Group' | 'Role';
 
@@ -113,8 +117,10 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
         const { PolicyName: name, PolicyDocument: text } = params;
         checkPolicy(parts, { caller, call }, text);
         return change(parts, params, caller, (found) => {
-          const others = found.policies.filter((one) => one.name !== name);
-          const policies = sortedByName([...others, { name, text }], (one) => one.name);
+          const replaced = findInline(found, name);
+          const others = found.policies.filter((policy) => policy !== replaced);
+          const saved = { name: replaced?.name ?? name, text };
+          const policies = sortedByName([...others, saved], (policy) => policy.name);
           checkInlineSize(found, policies);
           return part([unchanged(found)], putHolder(found, { policies }));
         });
@@ -125,7 +131,7 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
       access: ACCESS[title](),
       run: (parts, params, caller) => {
         const found = find(parts, params, caller);
-        const policy = found.policies.find(({ name }) => name === params.PolicyName);
+        const policy = findInline(found, params.PolicyName);
         if (!policy) throw missing(params.PolicyName);
         const { name, text } = policy;
         return {
@@ -139,9 +145,9 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
       request: { ...named, ...field.page },
       access: ACCESS[title](),
       run: (parts, params, caller) => {
-        const { policies } = find(parts, params, caller);
-        const { items, fields } = getPage(policies, params, ({ name }) => name);
-        return { PolicyNames: items.map(({ name }) => name), ...fields };
+        const names = find(parts, params, caller).policies.map(({ name }) => name);
+        const { items, fields } = getPage(sortedByName(names, String), params, String);
+        return { PolicyNames: items, ...fields };
       },
     }),
     [`Delete${title}Policy`]: action({
@@ -149,12 +155,27 @@ function inlineActions({ title, find, change }: Holder, named: Field): IamAction
       access: onBounded(title),
       run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
-          const policies = found.policies.filter(({ name }) => name !== params.PolicyName);
-          if (policies.length === found.policies.length) throw missing(params.PolicyName);
+          const deleted = findInline(found, params.PolicyName);
+          if (!deleted) throw missing(params.PolicyName);
+          const policies = found.policies.filter((policy) => policy !== deleted);
           return part([unchanged(found)], putHolder(found, { policies }));
         }),
     }),
   };
+}
+
+/**
+ * IAM ignores the case of an inline policy's name. A seed or a stored record may have names that
+ * differ only in case, and each of those policies then goes by its exact name.
+ * @throws InvalidInput if the name could mean several
+ */
+function findInline({ policies }: PolicyHolder, wanted: string): InlinePolicy | undefined {
+  const namesakes = policies.filter(({ name }) => name.toLowerCase() === wanted.toLowerCase());
+  const exact = namesakes.find(({ name }) => name === wanted);
+  if (exact || namesakes.length < 2) return exact ?? namesakes[0];
+  const names = namesakes.map(({ name }) => name).join(', ');
+  const message = `Several policies differ from ${wanted} only in case. Give one of: ${names}.`;
+  throw new KeyspanError('InvalidInput', message);
 }
 
 /** @throws LimitExceededException */
@@ -241,9 +262,12 @@ function boundaryActions({ title, change }: Holder<StoredPrincipal>, named: Fiel
       request: named,
       access: onBounded(title),
       run: (parts, params, caller) =>
-        change(parts, params, caller, (found) =>
-          part([unchanged(found)], putHolder(found, { boundary: undefined })),
-        ),
+        change(parts, params, caller, (found) => {
+          if (found.boundary === undefined) {
+            throw noSuchEntity(`The ${found.kind} ${found.name} has no permissions boundary.`);
+          }
+          return part([unchanged(found)], putHolder(found, { boundary: undefined }));
+        }),
     }),
   };
 }
@@ -255,7 +279,7 @@ function tagActions({ title, find, change }: Holder<StoredPrincipal>, named: Fie
       access: ACCESS[title](...TAGS),
       run: (parts, params, caller) =>
         change(parts, params, caller, (found) => {
-          const tags = mergeTags(found.tags, params.Tags);
+          const tags = mergeTags(found.tags, requireTags(params.Tags));
           return part([unchanged(found)], putHolder(found, { tags }));
         }),
     }),

@@ -17,12 +17,14 @@ import type { AwsCaller } from '../endpoint/service.js';
 import {
   simulatedSeconds,
   deleteConflict,
+  EXACT_CASE,
   limitExceeded,
   mergeTags,
   noSuchEntity,
   part,
   profilesWith,
   requireRole,
+  requireTags,
   describeTags,
   toDate,
   withoutTags,
@@ -53,7 +55,7 @@ export const PROFILE_ACTIONS: IamActions = {
     ) => {
       const { directory } = parts;
       const createdAt = simulatedSeconds(parts);
-      const tags = mergeTags([], Tags);
+      const tags = mergeTags([], Tags, EXACT_CASE);
       const record = { id: newInstanceProfileId(), account, name, path, createdAt, tags };
       await directory.change(() => {
         if (directory.profile(account, name)) {
@@ -118,7 +120,7 @@ export const PROFILE_ACTIONS: IamActions = {
     access: on.profile(...TAGS),
     run: (parts, params, caller) =>
       changeProfile(parts, params, caller, ({ tags }) => ({
-        tags: mergeTags(tags, params.Tags),
+        tags: mergeTags(tags, requireTags(params.Tags), EXACT_CASE),
       })),
   }),
   UntagInstanceProfile: action({
@@ -126,7 +128,7 @@ export const PROFILE_ACTIONS: IamActions = {
     access: on.profile(UNTAGGED),
     run: (parts, params, caller) =>
       changeProfile(parts, params, caller, ({ tags }) => ({
-        tags: withoutTags(tags, params.TagKeys),
+        tags: withoutTags(tags, params.TagKeys, EXACT_CASE),
       })),
   }),
   ListInstanceProfileTags: action({

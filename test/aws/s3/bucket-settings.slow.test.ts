@@ -163,6 +163,18 @@ test.each([
   expect(await put('cors', xml('CORSConfiguration', rules))).toMatch(expected);
 });
 
+test.for([[[]], [['NONE', 'SSE-C']]])(
+  'a rule cannot block the types %j',
+  async ([EncryptionType]) => {
+    const Rules = [{ BlockedEncryptionTypes: { EncryptionType } }];
+    const saving = s3.putBucketEncryption({
+      Bucket,
+      ServerSideEncryptionConfiguration: { Rules },
+    });
+    await expect(saving).rejects.toMatchObject({ name: 'InvalidArgument' });
+  },
+);
+
 test('logs must go to a bucket of the same owner and region', async () => {
   await scene.as('stranger').createBucket({ Bucket: 'foreign' });
   await scene.as('test', { region: 'eu-west-3' }).createBucket({ Bucket: 'paris' });

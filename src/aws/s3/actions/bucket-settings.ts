@@ -69,10 +69,12 @@ export const SETTING_ACTIONS: S3Actions = {
       const rule = root.only('Rule').require('Rule');
       rule.only('ApplyServerSideEncryptionByDefault', 'BucketKeyEnabled', 'BlockedEncryptionTypes');
       const usual = rule.find('ApplyServerSideEncryptionByDefault');
-      const blockedTypes =
-        rule.find('BlockedEncryptionTypes')?.only('EncryptionType').children ?? [];
-      const [type = 'SSE-C', another] = blockedTypes.map((one) => one.choice('NONE', 'SSE-C'));
-      if (another) throw malformedXml('EncryptionType must appear only once');
+      const blocked = rule.find('BlockedEncryptionTypes')?.only('EncryptionType').children;
+      const [type, another] = blocked?.map((one) => one.choice('NONE', 'SSE-C')) ?? ['SSE-C'];
+      if (!type || another) {
+        const message = 'BlockedEncryptionTypes must have exactly one EncryptionType.';
+        throw invalidArgument('BlockedEncryptionTypes', message);
+      }
       const bucketKey = rule.find('BucketKeyEnabled')?.flag ?? false;
       const chosen = usual ? readDefault(usual) : { algorithm: DEFAULT_ENCRYPTION.algorithm };
       const encryption = { ...chosen, bucketKey, blocksCustomerKeys: type === 'SSE-C' };

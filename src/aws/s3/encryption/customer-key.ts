@@ -44,7 +44,9 @@ export function readCustomerKey(
         'method specified',
     );
   }
-  if (!algorithm) throw invalid(`${CUSTOMER_KEYS_MUST} provide a valid encryption algorithm.`);
+  if (algorithm === undefined) {
+    throw invalid(`${CUSTOMER_KEYS_MUST} provide a valid encryption algorithm.`);
+  }
   if (!text) throw invalid(`${CUSTOMER_KEYS_MUST} provide an appropriate secret key.`);
   if (algorithm !== 'AES256') {
     throw s3Error('InvalidEncryptionAlgorithmError', { ArgumentName: SSE });
