@@ -55,6 +55,9 @@ type Token struct {
 // If the test fails, its log says what Keyspan refused, and why.
 func Start(t testing.TB, options ...string) *Keyspan {
 	t.Helper()
+	if !isChosen(t.Name()) {
+		t.Skip("this run of keyspan drill does not need the test")
+	}
 	e, err := findEngine(options)
 	if err != nil {
 		t.Fatalf("Keyspan did not start: %v", err)

@@ -15,5 +15,11 @@
       <version>5.10.2</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>org.junit.platform</groupId>
+      <artifactId>junit-platform-launcher</artifactId>
+      <version>1.10.2</version>
+      <scope>provided</scope>
+    </dependency>
   </dependencies>
 </project>

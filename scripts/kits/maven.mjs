@@ -11,6 +11,7 @@ import { formatPom, GROUP, KIT_POM } from './pom.mjs';
 
 const VERSION = readVersion();
 const SOURCES = packageFile('kits/java/src/main/java');
+const RESOURCES = packageFile('kits/java/src/main/resources');
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies';
 
 const listJavaFiles = (folder) =>
@@ -45,6 +46,7 @@ function compileExtension(folder) {
   ];
   const classPath = ['-cp', `${junit}/*`];
   run('javac', [...options, ...classPath, '-d', classes, ...listJavaFiles(SOURCES)]);
+  cpSync(RESOURCES, classes, { recursive: true });
   return { '': packJar(classes), ...packDocumentation(folder, [SOURCES], classPath) };
 }
 

@@ -1,6 +1,7 @@
 // Jest tells its hooks nothing about a test's result, so this file looks at its runner's state.
 // If a later Jest keeps that state elsewhere, tests still work, but their failures get no reasons.
 import { KeyspanError } from '../core/errors.js';
+import { readChosenTests } from '../home/run-state/chosen-tests.js';
 import type { Waiter } from './turn.js';
 
 /** The part of jest-circus's description of a test that this file uses. */
@@ -15,13 +16,39 @@ interface Stoppable {
   stop(): Promise<void>;
 }
 
-/** The test that Jest is running, unless this is another runner or the test is concurrent. */
-export function findJestTest(): JestTest | undefined {
+/** A test, or a `describe` block if it has children. */
+interface Entry {
+  readonly name: string;
+  readonly children?: readonly Entry[];
+  mode?: string;
+}
+
+interface JestState {
+  readonly currentlyRunningTest?: TestEntry;
+  readonly rootDescribeBlock?: Entry;
+}
+
+function findState(): JestState | undefined {
   const symbols = Object.getOwnPropertySymbols(globalThis);
   const key = symbols.find(({ description }) => description === 'JEST_STATE_SYMBOL');
-  const state = key && (Reflect.get(globalThis, key) as { currentlyRunningTest?: TestEntry });
-  const test = state?.currentlyRunningTest;
+  return key && (Reflect.get(globalThis, key) as JestState);
+}
+
+/** The test that Jest is running, unless this is another runner or the test is concurrent. */
+export function findJestTest(): JestTest | undefined {
+  const test = findState()?.currentlyRunningTest;
   return test && Array.isArray(test.errors) && !test.concurrent ? new JestTest(test) : undefined;
+}
+
+/** Skips the tests of Jest's current file that a run of `keyspan drill` does not need. */
+export function leaveOutJestTests(): void {
+  const chosen = readChosenTests();
+  if (!chosen) return;
+  const skipOthers = (entry: Entry, name: string): void => {
+    for (const child of entry.children ?? []) skipOthers(child, `${name} ${child.name}`);
+    if (!entry.children && !chosen.includes(name)) entry.mode ??= 'skip';
+  };
+  for (const entry of findState()?.rootDescribeBlock?.children ?? []) skipOthers(entry, entry.name);
 }
 
 /** Adds Keyspan's reasons to the errors of one test. */

@@ -31,6 +31,8 @@ export interface TestKind {
   readonly isGroup?: boolean | undefined;
   /** whether it runs beside other tests of its worker */
   readonly isConcurrent?: boolean | undefined;
+  /** the hooks that run outside any test, which a runner cannot be asked to repeat */
+  readonly isSetUp?: boolean | undefined;
 }
 
 type NamedTest = TestKind & { readonly name: string };
@@ -72,9 +74,9 @@ export class TestScope {
   /** Waits while a test of another worker has claimed the installation. */
   static async begin(home: Home, test: NamedTest, runner: Runner): Promise<TestScope> {
     const name = test.name.slice(0, LIMITS.test_name_max_chars);
-    const { isGroup = false, isConcurrent } = test;
+    const { isGroup = false, isConcurrent, isSetUp } = test;
     const { pid, thread, owner = process.pid } = runner;
-    const params = { name, pid, thread, owner, isGroup, isConcurrent };
+    const params = { name, pid, thread, owner, isGroup, isConcurrent, isSetUp };
     const turn = new Turn(home, runner);
     const { id } = await turn.await<{ id: number }>(() => callOperator(home, 'TestBegin', params));
     return new TestScope(home, runner, id, { ...test, name });

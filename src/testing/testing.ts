@@ -1,4 +1,5 @@
 import { environmentWith } from '../installation/child.js';
+import { leaveOutJestTests } from './jest-test.js';
 import { Keyspan } from './keyspan.js';
 import { checkOptionNames, startKeyspan, type KeyspanOptions } from './start.js';
 import { startForSuite, type SuiteInstallation } from './suite-installation.js';
@@ -18,6 +19,7 @@ export { startKeyspan, type KeyspanOptions };
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
+  leaveOutJestTests();
   return await Keyspan.at(findHome());
 }
 

@@ -141,6 +141,10 @@ export const HSM_LIMITS = {
   drill_call_names_max: 1_024,
   /** how many combinations of a call, a key and a process one run tells apart */
   drill_sites_max: 5_000,
+  /** how often a run's calls may change their test or site, for a drill to leave tests out */
+  drill_test_stretches_max: 200_000,
+  /** the latest call of a site that a failure hits. A watched program waits at each until then */
+  drill_nth_max: 250,
   /** how many runs with a failure a drill makes, unless --max-runs or --exhaustive is given */
   drill_runs_max: 60,
   /** at how many places one run gets its failure */

@@ -27,7 +27,7 @@ export const TEST_ACTIONS = {
   /**
    * `pid` is the process that runs the test, and `owner` the one that will end it. A group, such as
    * a class of tests, counts as running only once it has asked for a claim. A concurrent test runs
-   * beside others of its worker
+   * beside others of its worker. Set-up is what runs outside the tests, such as `beforeAll`
    */
   TestBegin: action(
     object({
@@ -37,6 +37,7 @@ export const TEST_ACTIONS = {
       thread: optional(int({ min: 0 })),
       isGroup: flag,
       isConcurrent: optional(flag),
+      isSetUp: optional(flag),
     }),
     returns<(Waiting | { readonly id: number }) & Warned>(),
   ),

@@ -51,7 +51,11 @@ const FAULT = {
   optional: optional(flag),
 };
 const CALLER = object({ who: text({ max: 2_048 }), account: optional(text({ max: 12 })) });
-const TEST = object({ name: text({ min: 0, max: 1 << 20 }), group: optional(flag) });
+const TEST = object({
+  name: text({ min: 0, max: 1 << 20 }),
+  group: optional(flag),
+  setUp: optional(flag),
+});
 
 type Method = (keyspan: Keyspan, params: unknown) => Promise<object | void>;
 
@@ -193,7 +197,8 @@ export class KitMethods {
   #ownMethods(): Record<string, Method> {
     return {
       begin: method(TEST, async (keyspan, test) => {
-        const begun = await keyspan.beginTestOf(this.#runner, test.name, { isGroup: test.group });
+        const kind = { isGroup: test.group, isSetUp: test.setUp };
+        const begun = await keyspan.beginTestOf(this.#runner, test.name, kind);
         this.#lastTest += 1;
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };

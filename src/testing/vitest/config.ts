@@ -6,6 +6,7 @@ import type { RoutingOptions } from '../../installation/service-endpoints.js';
 import { FLAGS, formatFlag } from '../../settings/flags.js';
 import { refuseUnknownOptions } from '../option-names.js';
 import type { KeyspanOptions } from '../start.js';
+import { leaveOutFiles, type Project } from './chosen-tests.js';
 import { ARGUMENTS, type Arguments } from './handover.js';
 
 /** These need an installation that outlasts the tests. */
@@ -62,9 +63,10 @@ export function keyspan(options: VitestOptions = {}): VitestPlugin {
   const plugin = {
     name: 'keyspan',
     config: (config: { test?: TestConfig }) => addKit((config.test ??= {}), words),
-    configureVitest: ({ project }: { project: { config: TestConfig } }) => {
+    configureVitest: ({ project }: { project: Project & { config: TestConfig } }) => {
       // the command line can switch to a browser after `config` has run
       if (project.config.browser?.enabled) removeKit(project.config);
+      leaveOutFiles(project);
     },
   };
   return plugin;

@@ -107,7 +107,8 @@ export class TestFile {
 
   async #beginHooks(): Promise<void> {
     if (this.#hooks || this.#tests.size > 0 || this.#hasEnded) return;
-    this.#hooks = await this.#installation.beginTestOf(this.#runner, this.#hooksName);
+    const kind = { isSetUp: true };
+    this.#hooks = await this.#installation.beginTestOf(this.#runner, this.#hooksName, kind);
   }
 
   async #endHooks(): Promise<void> {

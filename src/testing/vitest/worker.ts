@@ -10,6 +10,7 @@ import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import { Keyspan, type TestAccount } from '../keyspan.js';
 import type { Runner } from '../test-scope.js';
+import { leaveOutTests } from './chosen-tests.js';
 import type { FailedStart, Handover } from './handover.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
@@ -55,6 +56,7 @@ export async function connect(): Promise<Keyspan> {
 
 export async function beginFile(task: RunnerTestFile): Promise<void> {
   await endFile();
+  leaveOutTests(task);
   file = new TestFile(task, await connect(), describeRunner());
   await file.begin();
 }

@@ -9,7 +9,6 @@ import { addTextToJobSummary, clearReports, writeReport } from '../runner/report
 import { warnOfOtherCallers } from '../runner/role-report.js';
 import { Runner } from '../runner/runner.js';
 import { readDrillBaseline } from './baseline.js';
-import { listVaryingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import { findObstacle } from './obstacles.js';
 import { judgeDrill } from './outcome.js';
@@ -64,7 +63,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
   const collector = new RowCollector(drill, normal, schedule, coverage);
   if (drill.exhaustive) announceRuns(collector.plannedRuns, normal.ms);
   await collector.collect();
-  const { stopped, isPartial } = collector;
+  const { stopped, isPartial, varyingWork } = collector;
   const interrupted = runner.signal.aborted;
   const isComplete = !stopped && !interrupted;
   const { rows, passed } = judgeDrill(collector.rows, {
@@ -73,7 +72,6 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     isComplete,
     isPartial,
   });
-  const varyingWork = listVaryingWork(collector.normals.all);
   return {
     ...report,
     ...schedule.untested,
@@ -84,6 +82,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     ...(interrupted && { interrupted }),
     ...(isPartial && { partial: true }),
     ...(varyingWork.length > 0 && { varyingWork }),
+    repeated: collector.subsets?.summary,
     rows,
   };
 }

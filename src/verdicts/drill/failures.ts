@@ -31,12 +31,9 @@ interface Failure {
   readonly listCalls: (normal: Normal) => readonly string[];
 }
 
-/** A watched program waits for the daemon at each such call until then. */
-const NTH_MAX = 250;
-
 /** A call is hit a quarter of the way in. For a server, that is counted from its first answer. */
 export const chooseNth = (calls: number, startUpCalls: number): number =>
-  startUpCalls + Math.min(NTH_MAX, Math.ceil(Math.max(1, calls - startUpCalls) / 4));
+  startUpCalls + Math.min(LIMITS.drill_nth_max, Math.ceil(Math.max(1, calls - startUpCalls) / 4));
 
 /** Orders the calls by kind and then by name, so that their order is the same on every machine. */
 function selectCalls({ calls }: Normal, kinds: readonly Kind[]): string[] {

@@ -8,12 +8,14 @@ import { runNormally, type Drill } from './runs.js';
  * whether that difference also occurs by itself.
  */
 export class NormalRuns {
+  readonly drill: Drill;
+  readonly first: ObservedRun;
   readonly all: ObservedRun[];
   isRepeated = false;
-  readonly #drill: Drill;
 
   constructor(drill: Drill, first: ObservedRun) {
-    this.#drill = drill;
+    this.drill = drill;
+    this.first = first;
     this.all = [first];
   }
 
@@ -21,7 +23,7 @@ export class NormalRuns {
     this.isRepeated = true;
     for (let made = 1; made < LIMITS.drill_normal_runs_max; made += 1) {
       showNormalRun({ isRepeated: true });
-      const run = await runNormally(this.#drill, this.all[0]);
+      const run = await runNormally(this.drill, this.first);
       // a run that has failed has skipped work for that reason
       if (run.code === 0 && !run.loss) this.all.push(run);
     }

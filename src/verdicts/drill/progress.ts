@@ -1,5 +1,5 @@
 // Shows on standard error which run of a drill is in progress.
-import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
+import type { FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { note } from '../../terminal/output.js';
 import { count } from '../analysis/record-text.js';
 import { FAILURES } from './failures.js';
@@ -22,7 +22,7 @@ interface RunNumber {
 }
 
 /** A log gets the failure's name, because scripts find a row by its description. */
-export function showRun({ name }: PlannedFailure, { number, total }: RunNumber): void {
+export function showRun(name: FailureName, { number, total }: RunNumber): void {
   const { description } = FAILURES[name];
   if (process.stderr.isTTY) replaceLine(`Drill: ${number} of ${total}, ${description} …`);
   else note(`[${number}/${total}] injecting ${name}`);

@@ -10,6 +10,7 @@ import { formatDetails, formatOutput } from './row-finding.js';
 import { formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
 import type { DrillReport, DrillRow } from './rows.js';
+import { formatRepeatedTests } from './subsets/repeated-tests.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
 const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
@@ -115,6 +116,7 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
   const warned = rows.filter(({ warning, unfinished }) => warning && !unfinished);
   const end = [
     formatTried(report) + (listed.length < rows.length ? PASSES_HIDDEN : ''),
+    report.repeated && formatRepeatedTests(report.repeated),
     formatUntried(report),
     ...explainFailure(report),
     formatSummary(report),
@@ -126,7 +128,7 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
     ...new Set(warned.map(({ warning }) => `Warning: ${warning}`)),
     ...remarks,
     explainNoPass(report),
-    end.join('\n'),
+    end.filter(Boolean).join('\n'),
   ]
     .filter(Boolean)
     .join('\n\n');

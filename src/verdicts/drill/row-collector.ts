@@ -1,31 +1,25 @@
 import { LIMITS } from '../../core/limits.js';
-import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
+import type { FailureName } from '../../protocol/keyspan/drill/drill.js';
 import type { Gap } from '../../protocol/keyspan/record.js';
 import { isFatal } from '../analysis/record-text.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { explainLostDaemon } from '../runner/lost-daemon.js';
+import { listVaryingWork } from './judge/work.js';
 import { NormalRuns } from './normal-runs.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
 import { hasFailed, needsAttention, showsNothing } from './outcome.js';
 import type { Coverage } from './places/coverage.js';
-import { describePlace, locateHits, type Hit } from './places/hits.js';
+import { describePlace, locateHits } from './places/hits.js';
 import type { Places } from './places/places.js';
-import { RunQueue, type Batch as QueuedBatch } from './places/run-queue.js';
+import { RunQueue } from './places/run-queue.js';
 import type { KnownSite } from './places/sites.js';
 import { formatRepetition, isForServer, type RowChoice } from './plan.js';
 import { showRun } from './progress.js';
 import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
 import type { Schedule } from './schedule.js';
-
-type Batch = QueuedBatch<Places, KnownSite>;
-
-interface Trial {
-  readonly batch: Batch;
-  readonly failure: PlannedFailure;
-  readonly run: ObservedRun;
-  readonly hits: readonly Hit[];
-}
+import { Subsets } from './subsets/subsets.js';
+import { isMissed, type Batch, type Trial } from './trial.js';
 
 /** Whether a row has failed only by its comparison with the normal run. */
 const dependsOnNormalRun = ({ result, unfinished, violation }: DrillRow): boolean =>
@@ -38,7 +32,7 @@ const isClean = ({ result, unreadPages, warning }: DrillRow): boolean =>
 
 /** Makes a drill's runs with failures. The finished rows remain if the drill ends early. */
 export class RowCollector {
-  readonly normals: NormalRuns;
+  readonly subsets: Subsets | undefined;
   /** why the drill has ended early, unless a signal did that */
   stopped: string | undefined;
   /** the gaps that have ended it */
@@ -46,7 +40,8 @@ export class RowCollector {
   /** whether the limit on runs has ended it */
   isPartial = false;
   readonly #drill: Drill;
-  readonly #normal: ObservedRun;
+  /** those of the whole command */
+  readonly #normals: NormalRuns;
   readonly #coverage: Coverage;
   readonly #queue: RunQueue<Places, KnownSite>;
   /** in the order of the report */
@@ -56,18 +51,23 @@ export class RowCollector {
   constructor(drill: Drill, normal: ObservedRun, schedule: Schedule, coverage: Coverage) {
     this.#coverage = coverage;
     this.#drill = drill;
-    this.#normal = normal;
-    this.normals = new NormalRuns(drill, normal);
+    this.#normals = new NormalRuns(drill, normal);
+    this.subsets = Subsets.prepare(drill, normal);
     this.#queue = new RunQueue(schedule.failures);
     for (const { failure, places } of schedule.failures) {
       const name = failure.failure;
-      const isMissed = drill.only !== undefined && places.length === 0;
-      this.#rows.set(name, isMissed ? [describeFailure(name, this.#repeat({ name }))] : []);
+      const isVoid = drill.only !== undefined && places.length === 0;
+      this.#rows.set(name, isVoid ? [describeFailure(name, this.#repeat({ name }))] : []);
     }
   }
 
   get rows(): DrillRow[] {
     return [...this.#rows.values()].flat();
+  }
+
+  get varyingWork(): string[] {
+    const sets = [this.#normals, ...(this.subsets?.normals ?? [])];
+    return [...new Set(sets.flatMap(({ all }) => listVaryingWork(all)))];
   }
 
   /** how many runs the drill makes if all of them pass */
@@ -93,22 +93,23 @@ export class RowCollector {
       this.isPartial = this.#runs >= this.#runsMax;
       if (this.isPartial) return;
       this.#runs += 1;
-      const trial = await this.#run(batch);
+      showRun(batch.failure.failure, { number: this.#runs, total: this.plannedRuns });
+      const trial = (await this.subsets?.tryBatch(batch)) ?? (await this.#runWhole(batch));
       if (trial.run.loss) return await this.#stopAfter(trial);
       await this.#conclude(trial);
     }
   }
 
-  async #run(batch: Batch): Promise<Trial> {
+  async #runWhole(batch: Batch): Promise<Trial> {
     const { failure: places, places: sites } = batch;
     const failure = places.planRun(sites, this.#drill);
-    showRun(failure, { number: this.#runs, total: this.plannedRuns });
-    const first = await runWithFailure(this.#drill, failure, this.#normal);
-    const isMissed = !first.fired && !first.loss && !first.isHung;
-    const widened = isMissed && (first.probes || first.code === 0) && places.widenRun(failure);
-    const run = widened ? await runWithFailure(this.#drill, widened, this.#normal) : first;
+    const normals = this.#normals;
+    const first = await runWithFailure(this.#drill, failure, normals.first);
+    const widened =
+      isMissed(first) && (first.probes || first.code === 0) && places.widenRun(failure);
+    const run = widened ? await runWithFailure(this.#drill, widened, normals.first) : first;
     const hits = locateHits(places, run.hitSites ?? [], widened ? sites[0] : undefined);
-    return { batch, failure, run, hits };
+    return { batch, failure, run, hits, normals };
   }
 
   async #stopAfter({ failure, run: { record, loss } }: Trial): Promise<void> {
@@ -119,15 +120,15 @@ export class RowCollector {
 
   /** A program fails only by a run in which the failure has hit a single place. */
   async #conclude(trial: Trial): Promise<void> {
-    const { batch, failure, run } = trial;
+    const { batch, failure, run, normals } = trial;
     const hit = trial.hits.map(({ site }) => site);
     const isSingle = batch.places.length === 1 || (run.hitSites?.length === 1 && hit.length === 1);
     let row = this.#judge(trial);
     // further normal runs may replace the installation
     const name = `${failure.name}-${this.#runs}`;
     const logs = isSingle && hasFailed(row) ? await this.#drill.runner.keepLogs(name) : undefined;
-    if (dependsOnNormalRun(row) && !this.normals.isRepeated && !isForServer(this.#drill)) {
-      await this.normals.repeat();
+    if (dependsOnNormalRun(row) && !normals.isRepeated && !isForServer(this.#drill)) {
+      await normals.repeat();
       row = this.#judge(trial);
     }
     if (!isSingle && !isClean(row)) return this.#queue.split(batch, hit);
@@ -140,9 +141,9 @@ export class RowCollector {
     this.#rows.get(failure.name)?.push(keepOutput(placed, run, { name, logs }));
   }
 
-  #judge({ failure, run, hits }: Trial): DrillRow {
-    const expectsErrors = hits.some(({ site }) => site.hasFailed);
-    const runs = { run, normal: this.#normal, normals: this.normals.all };
+  #judge({ batch, failure, run, hits, normals }: Trial): DrillRow {
+    const expectsErrors = hits.some(({ site }) => batch.failure.failsAnyway(site));
+    const runs = { run, normal: normals.first, normals: normals.all };
     return judgeRun(failure, { ...this.#drill, ...runs, expectsErrors });
   }
 

@@ -20,6 +20,7 @@ import { listMissingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
+import type { RepeatedTests } from './subsets/repeated-tests.js';
 import { warnOfUnreadPages } from './judge/unread-pages.js';
 import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
 
@@ -95,6 +96,8 @@ export interface DrillReport
   readonly leftOut?: readonly FailureName[];
   /** the calls that succeed a different number of times in each normal run */
   readonly varyingWork?: readonly string[];
+  /** absent if every run was meant to take the whole command */
+  readonly repeated?: RepeatedTests | undefined;
 }
 
 /** The report in its released format, whose rows lack the fields for Keyspan's own use. */

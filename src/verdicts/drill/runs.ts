@@ -8,6 +8,8 @@ import { chooseLimit, chooseUsualLimit, watchProgress } from './time-limit.js';
 
 export interface Drill extends DrillPlan {
   readonly runner: Runner;
+  /** the only tests that its runs need */
+  readonly tests?: readonly string[];
 }
 
 type RunOptions = Parameters<Runner['runCaptured']>[1];
@@ -30,8 +32,8 @@ async function runOnce(
   failure: PlannedFailure | undefined,
   defaultLimit: RunOptions,
 ): Promise<ObservedRun> {
-  const { runner, programs, timeout } = drill;
-  const request = { programs, drill: { failure } };
+  const { runner, programs, timeout, tests } = drill;
+  const request = { programs, drill: { failure, isByTest: tests !== undefined } };
   if (drill.probe) {
     const prober = new Prober(drill, failure);
     const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });
@@ -39,5 +41,5 @@ async function runOnce(
     return { ...observe(run), probes: result, ...(unreadPages && { unreadPages }) };
   }
   const limit = timeout ? { limitMs: timeout * 1_000 } : defaultLimit;
-  return observe(await runner.runCaptured(request, limit));
+  return observe(await runner.runCaptured(request, { ...limit, tests }));
 }

@@ -209,6 +209,7 @@ export class Recording {
       tests,
       programs: this.#programs,
       folder,
+      isByTest: request.isByTest === true,
       findKms: () => faults.kmsResources,
     });
     this.#stops.push(tracer.listen((call) => drill.sites.finish(call)));

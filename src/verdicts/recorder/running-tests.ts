@@ -26,6 +26,7 @@ interface NewTest extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
   readonly isConcurrent?: boolean | undefined;
+  readonly isSetUp?: boolean | undefined;
 }
 
 interface RunningTest extends NewTest {
@@ -89,8 +90,20 @@ export class RunningTests implements RestoreGuard {
 
   /** The test that a process or one of its threads is running, or else the only running test. */
   findName(pid?: number, thread?: number): string | undefined {
-    const running = this.#listRunning();
-    return nameNewest(areOneWorker(running) ? running : selectOwn(running, { pid, thread }));
+    return nameNewest(this.#listCandidates(pid, thread));
+  }
+
+  /**
+   * Like `findName`, but only a test that its runner can repeat. Several tests of one worker may
+   * run in parallel threads, unless the others are set-up or the parents of a subtest.
+   */
+  findRepeatable(pid: number | undefined): string | undefined {
+    const candidates = this.#listCandidates(pid);
+    const newest = candidates.at(-1);
+    if (!newest || newest.isSetUp || areAmbiguous(candidates)) return undefined;
+    const surrounds = (test: RunningTest): boolean =>
+      test === newest || test.isSetUp === true || newest.name.startsWith(`${test.name}/`);
+    return candidates.every(surrounds) ? newest.name : undefined;
   }
 
   /** The test that has sent a request, if that is certain. */
@@ -194,6 +207,11 @@ export class RunningTests implements RestoreGuard {
   #noteFailedLogin(failure: FailedLogin): void {
     const workers = [...this.#tests.values()];
     this.#suspects.noteFailure(failure, { workers, running: this.#listRunning() });
+  }
+
+  #listCandidates(pid: number | undefined, thread?: number): RunningTest[] {
+    const running = this.#listRunning();
+    return areOneWorker(running) ? running : selectOwn(running, { pid, thread });
   }
 
   /** The tests that may have sent a request, oldest first. */

@@ -193,6 +193,8 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     hitSites: [...new Map(hitSites.map((site) => [toSiteId(site), site])).values()],
     added: sumCounts(all.map((one) => ({ ...one.added }))),
     timeline: used.length === 1 ? used[0]?.timeline : undefined,
+    // its indexes of sites hold only if no other installation has any
+    testCalls: used.length === 1 ? used[0]?.testCalls : undefined,
     processes: sum(all.map((one) => one.processes)),
     programs: unite(all.map((one) => one.programs)),
     jceCalls: unite(all.map((one) => one.jceCalls)),

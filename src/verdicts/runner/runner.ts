@@ -9,6 +9,7 @@ import { superviseChild, type ExitStatus } from '../../installation/child.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import { openSeed } from '../../installation/daemon-process.js';
 import { EphemeralInstallation } from '../../installation/ephemeral-installation.js';
+import { announceTests } from '../../home/run-state/chosen-tests.js';
 import type { OuterCommand } from '../../home/run-state/run-folder.js';
 import { JoinedInstallation } from '../../installation/joining.js';
 import type { InnerKind } from '../../installation/nested-runs/nesting-rule.js';
@@ -35,6 +36,8 @@ export type CapturedRun = CommandRun & Recorded;
 interface RepeatOptions extends Pick<CaptureOptions, 'limitMs' | 'echoes'> {
   /** is asked at the time limit, and again each second for as long as it returns true */
   readonly isBusy?: ((records: readonly RunRecord[]) => boolean) | undefined;
+  /** the only tests that a kit is to run */
+  readonly tests?: readonly string[] | undefined;
   /** see `CaptureOptions` */
   readonly drive?: ((server: RunningServer) => Promise<void>) | undefined;
 }
@@ -116,11 +119,14 @@ export class Runner implements AsyncDisposable {
    */
   async runCaptured(
     request: RecordRequest,
-    { isBusy, drive, ...options }: RepeatOptions,
+    { isBusy, drive, tests, ...options }: RepeatOptions,
   ): Promise<CapturedRun> {
     const { home, launch } = await this.#reset();
     using recording = new RunRecording(home);
-    const added = await recording.start(this.#addRole(request) ?? request, this.#setUp);
+    const added = {
+      ...(await recording.start(this.#addRole(request) ?? request, this.#setUp)),
+      ...(tests && announceTests(recording.folder, tests)),
+    };
     let recorded: Recorded | undefined;
     const run = await runCommand((how, variables) => launch(how, { ...variables, ...added }), {
       ...options,

@@ -25,7 +25,7 @@ const PARTS = {
   hsms: undefined!,
   events: { faultEvent: () => undefined },
   programs: undefined,
-  tests: { findName: () => undefined, hasSeenAny: false },
+  tests: { findName: () => undefined, findRepeatable: () => undefined, hasSeenAny: false },
   claim: () => true,
   folder: undefined,
   findKms: () => ({

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from keyspan import Account, Keyspan, KeyspanError
+from keyspan._chosen_tests import ChosenTests, read_chosen_tests
 from keyspan._engine import Engine
 
 _PATH_OPTIONS = ("--seed", "--module")
@@ -169,9 +170,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--keyspan-options", default="", metavar="OPTIONS", help=f"further {about}")
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_cmdline_main(config: pytest.Config) -> Iterator[None]:
+    # A drill's few tests must follow each other in one process, where a failure can harm the next.
+    # This is the option -n of pytest-xdist.
+    if hasattr(config.option, "numprocesses") and read_chosen_tests() is not None:
+        config.option.numprocesses = 0
+    yield
+
+
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_RUN] = _Run(config)
     config.pluginmanager.register(config.stash[_RUN])
+    if (tests := read_chosen_tests()) is not None:
+        config.pluginmanager.register(ChosenTests(tests, config.rootpath))
 
 
 @pytest.fixture(scope="session")

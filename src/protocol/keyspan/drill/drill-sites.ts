@@ -38,6 +38,8 @@ export interface CountedSite extends Site {
   withOwnFault?: number | undefined;
   /** whether one of its calls has failed */
   hasFailed?: true | undefined;
+  /** if so: the numbers of its first calls that have succeeded */
+  readonly successes?: readonly number[] | undefined;
 }
 
 /** The site of the normal run at which a failure is to be injected. */

@@ -2,8 +2,9 @@
 import type { Counts } from '../../../core/counts.js';
 import type { ResourceState } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
-import { int, list, object, oneOf, optional, text, type Infer } from '../../schema.js';
+import { flag, int, list, object, oneOf, optional, text, type Infer } from '../../schema.js';
 import { siteTarget, subjectId, type CountedSite, type Site } from './drill-sites.js';
+import type { TestCalls } from './drill-tests.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -50,6 +51,8 @@ export type PlannedFailure = Infer<typeof plannedFailure>;
 export const drillRequest = object({
   /** absent for the normal run */
   failure: optional(plannedFailure),
+  /** in a run of only some tests, a site has a test in place of its process */
+  isByTest: optional(flag),
 });
 
 /** The calls after a failure that have the same name, result and session. */
@@ -171,6 +174,8 @@ export interface DrillObservation {
   readonly sites?: readonly CountedSite[] | undefined;
   /** in the normal run: where each new key, alias, replica or grant was first used */
   readonly firstUses?: readonly CountedSite[] | undefined;
+  /** in the normal run, if a kit has told the daemon of its tests */
+  readonly testCalls?: TestCalls | undefined;
   /** in another run: each site at which the failure was injected */
   readonly hitSites?: readonly Site[] | undefined;
   /** the actions that returned a list, and not only what the request had named */

@@ -19,6 +19,10 @@ const AT_FIRST_USE: ReadonlySet<FailureName> = new Set([
   'short-pages',
 ]);
 
+function aimAt({ call, key, process, firstInProcess }: KnownSite, nth: number): Target {
+  return { call, nth, site: { key, process, nthInProcess: firstInProcess } };
+}
+
 export class Places {
   readonly failure: FailureName;
   readonly names: SiteNames;
@@ -73,11 +77,30 @@ export class Places {
     return ranked.sort((a, b) => a.rank - b.rank).map(({ site }) => site);
   }
 
-  planRun(sites: readonly KnownSite[], plan: DrillPlan): PlannedFailure {
+  /** The number of the call at a site that the failure is to hit. */
+  chooseNth(site: KnownSite): number {
+    if (AT_FIRST_USE.has(this.failure) || site.withOwnFault !== undefined) return 1;
+    const startUpCalls = countStartUpCalls(site, this.#normal);
+    const usual = chooseNth(site.count, startUpCalls);
+    // a request that fails anyway, such as the Verify of a bad signature, would show nothing
+    const successes = site.successes?.filter((nth) => nth > startUpCalls) ?? [];
+    return successes.find((nth) => nth >= usual) ?? successes.at(-1) ?? usual;
+  }
+
+  /** Whether the call that the failure is to hit at a site fails in the normal run too. */
+  failsAnyway(site: KnownSite): boolean {
+    return site.hasFailed === true && !site.successes?.includes(this.chooseNth(site));
+  }
+
+  planRun(
+    sites: readonly KnownSite[],
+    plan: DrillPlan,
+    findNth = (site: KnownSite): number => this.chooseNth(site),
+  ): PlannedFailure {
     return {
       name: this.failure,
       ms: chooseDuration(this.failure, plan),
-      targets: sites.map((site) => this.#aimAt(site)),
+      targets: sites.map((site) => aimAt(site, findNth(site))),
       knownIds: [...this.#listIds(sites)],
     };
   }
@@ -102,13 +125,6 @@ export class Places {
     const spans = ({ call, first, last }: KnownSite): boolean =>
       call === site.call && nth >= first && nth <= last;
     return spans(site) && this.#all.filter(spans).length === 1;
-  }
-
-  #aimAt(site: KnownSite): Target {
-    const { call, key, process, firstInProcess, count, withOwnFault } = site;
-    const isFirst = AT_FIRST_USE.has(this.failure) || withOwnFault !== undefined;
-    const nth = isFirst ? 1 : chooseNth(count, countStartUpCalls(site, this.#normal));
-    return { call, nth, site: { key, process, nthInProcess: firstInProcess } };
   }
 
   /** The ids of the normal run's processes, and of its keys at the calls of some sites. */

@@ -58,7 +58,7 @@ interface DrillParts extends SitesParts {
   readonly hsms: HsmTrouble;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
-  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny'>;
+  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny' | 'findRepeatable'>;
   readonly claim: Claim;
 }
 
@@ -260,7 +260,7 @@ export class DrillRun implements Drill, Disposable {
   }
 
   #noteResult(call: ApplicationCall, { nth, relation }: Position, error: string | undefined): void {
-    if (error) this.sites.noteError(call);
+    this.sites.noteResult(call, error);
     if (nth > 0 && (!error || this.#isLost(call)))
       this.#completed.set(call.name, (this.#completed.get(call.name) ?? 0) + 1);
     if (call === this.#failed?.call) this.#failed.fired = { ...this.#failed.fired, error };

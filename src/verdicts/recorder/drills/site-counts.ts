@@ -23,10 +23,22 @@ export class SiteCounts {
   readonly #totals = new Map<string, { calls: number; keys: number }>();
   /** how many keys have one name, by call, process and name */
   readonly #namesakes = new Map<string, number>();
+  /** the numbers of each site's first calls that have succeeded */
+  readonly #successes = new Map<CountedSite, number[]>();
 
   /** in the order of their first calls */
   get all(): CountedSite[] {
-    return [...this.#sites.values()].map((site) => ({ ...site }));
+    return [...this.#sites.values()].map((site) => ({
+      ...site,
+      ...(site.hasFailed && { successes: this.#successes.get(site)?.toSorted((a, b) => a - b) }),
+    }));
+  }
+
+  /** @param nth the call's number at the site */
+  noteSuccess(site: CountedSite, nth: number): void {
+    const successes = this.#successes.get(site) ?? [];
+    if (successes.length < LIMITS.drill_nth_max) successes.push(nth);
+    this.#successes.set(site, successes);
   }
 
   countInProcess(call: string, process: Subject | undefined): number {

@@ -21,6 +21,7 @@ import {
   type SiteTarget,
   type Subject,
 } from '../../../protocol/keyspan/drill/drill-sites.js';
+import type { RunningTests } from '../running-tests.js';
 import { FailedKeys } from './failed-keys.js';
 import {
   createAnonymousKey,
@@ -32,10 +33,14 @@ import {
 import { ProcessOrder, type Caller } from './process-order.js';
 import { SiteCounts } from './site-counts.js';
 import { toSubjectId } from './subject-id.js';
+import { TestLog } from './test-log.js';
 
 export interface SitesParts {
   readonly folder: string | undefined;
   readonly findKms: () => KmsResources | undefined;
+  readonly tests: Pick<RunningTests, 'findRepeatable'>;
+  /** whether a site has a test in place of its process */
+  readonly isByTest?: boolean;
 }
 
 /** A call of a watched program, whose arguments arrive only when it has ended. */
@@ -46,6 +51,11 @@ interface PendingCall {
   readonly hasOwnFault: boolean;
 }
 
+function describeTest(test: string): Subject {
+  const id = toSubjectId(test);
+  return { id, name: id, order: 1 };
+}
+
 export class Sites {
   readonly #failure: PlannedFailure | undefined;
   readonly #parts: SitesParts;
@@ -54,6 +64,11 @@ export class Sites {
   readonly #counts = new SiteCounts();
   readonly #sites = new WeakMap<ApplicationCall, CountedSite>();
   readonly #callers = new WeakMap<ApplicationCall, Subject | undefined>();
+  /** each call's number at its site */
+  readonly #numbers = new WeakMap<ApplicationCall, number>();
+  readonly #tests = new WeakMap<ApplicationCall, string>();
+  readonly #testSubjects = new BoundedMap<Subject>(LIMITS.drill_sites_max);
+  readonly #testLog: TestLog | undefined;
   /** by session */
   readonly #pending = new Map<string, PendingCall>();
   /** the first use of each new resource, by its id */
@@ -73,11 +88,13 @@ export class Sites {
     this.#parts = parts;
     this.#processes = new ProcessOrder(parts.folder);
     this.#knownIds = new Set(failure?.knownIds);
+    this.#testLog = failure ? undefined : new TestLog();
   }
 
-  get observation(): Pick<DrillObservation, 'sites' | 'firstUses'> {
+  get observation(): Pick<DrillObservation, 'sites' | 'firstUses' | 'testCalls'> {
     if (this.#failure) return {};
-    return { sites: this.#counts.all, firstUses: [...this.#firstUses.values()] };
+    const testCalls = this.#testLog?.observation;
+    return { sites: this.#counts.all, firstUses: [...this.#firstUses.values()], testCalls };
   }
 
   /** how many calls of C_DestroyObject were no work */
@@ -101,7 +118,12 @@ export class Sites {
   ): void {
     if (position.nth === 0 || !canFail(call.name)) return;
     const isWatched = isPkcs11Call(call.name) && !call.args;
-    const process = this.#processes.identify(caller);
+    const { program } = caller;
+    const test = this.#parts.tests.findRepeatable(
+      typeof program === 'number' ? program : undefined,
+    );
+    if (test !== undefined) this.#tests.set(call, test);
+    const process = this.#identify(caller, test);
     this.#callers.set(call, process);
     const begun = { call, process, ...position };
     if (!isWatched || isKeyInSession(call.name)) this.#count(begun, call.args);
@@ -148,9 +170,13 @@ export class Sites {
     if (site) this.#failedKeys.noteFailure(site);
   }
 
-  noteError(call: ApplicationCall): void {
+  noteResult(call: ApplicationCall, error: string | undefined): void {
+    const test = this.#tests.get(call);
+    if (test !== undefined && !error) this.#testLog?.noteSuccess(call.name, test);
     const site = this.#sites.get(call);
-    if (site) site.hasFailed = true;
+    if (!site) return;
+    if (error) site.hasFailed = true;
+    else this.#counts.noteSuccess(site, this.#numbers.get(call) ?? site.count);
   }
 
   /** Threads may use their keys in any order, but a program usually creates them in a fixed one. */
@@ -190,6 +216,12 @@ export class Sites {
 
   readonly #isKnown = (id: string): boolean => this.#knownIds.has(id);
 
+  #identify(caller: Caller, test: string | undefined): Subject | undefined {
+    if (!this.#parts.isByTest) return this.#processes.identify(caller);
+    if (test === undefined) return undefined;
+    return this.#testSubjects.getOrCreate(test, () => describeTest(test));
+  }
+
   #isTargetProcess(process: Subject | undefined, target: SiteTarget): boolean {
     if (target.isInAnyProcess) return process?.name === target.process?.name;
     return isSameProcess(process, target.process, this.#isKnown);
@@ -202,8 +234,10 @@ export class Sites {
       : this.#findKmsKey(call);
     const key = found && this.#failedKeys.identify({ call: call.name, process }, found);
     const site = this.#counts.add({ call: call.name, key, process, nth });
+    this.#testLog?.noteCall(call.name, site, this.#tests.get(call));
     if (!site) return;
     this.#sites.set(call, site);
+    this.#numbers.set(call, site.count);
     if (hasOwnFault) site.withOwnFault = (site.withOwnFault ?? 0) + 1;
     if (this.#injected.has(call)) this.#failedKeys.noteFailure(site);
   }

@@ -28,6 +28,11 @@ record JsonObject(Map<String, Object> fields) {
     return items.stream().map(JsonObject.class::cast).toList();
   }
 
+  List<String> getStrings(String name) {
+    List<?> items = get(name, List.class);
+    return items.stream().map(String.class::cast).toList();
+  }
+
   Map<String, String> toStringMap() {
     return fields.keySet().stream().collect(toUnmodifiableMap(name -> name, this::getString));
   }

@@ -68,13 +68,21 @@ public final class Keyspan implements AutoCloseable {
 
   /** Returns the installation for one test. Closing that undoes its kills and faults. */
   public Keyspan beginTest(String name) {
-    return new Keyspan(engine, engine.call("begin", Map.of("name", name)).getLong("test"));
+    return begin(Map.of("name", name));
+  }
+
+  /** Like {@link #beginTest}, for what runs outside any test, such as {@code @BeforeAll}. */
+  Keyspan beginSetUp(String name) {
+    return begin(Map.of("name", name, "setUp", true));
   }
 
   /** Like {@link #beginTest}, but other workers do not wait for it until it disturbs them. */
   Keyspan beginGroup(String name) {
-    return new Keyspan(
-        engine, engine.call("begin", Map.of("name", name, "group", true)).getLong("test"));
+    return begin(Map.of("name", name, "group", true, "setUp", true));
+  }
+
+  private Keyspan begin(Map<String, Object> params) {
+    return new Keyspan(engine, engine.call("begin", params).getLong("test"));
   }
 
   /** Returns the settings for the installation's own account, which has a seed's keys. */

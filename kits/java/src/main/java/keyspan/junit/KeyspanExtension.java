@@ -131,7 +131,7 @@ public final class KeyspanExtension
 
   /** Keeps other JVMs from disturbing a class's setup, or from undoing it with a restore. */
   private static <T> T runAsTest(Invocation<T> call, ExtensionContext context) throws Throwable {
-    try (Keyspan test = useInstallation(context).beginTest(name(context))) {
+    try (Keyspan test = useInstallation(context).beginSetUp(name(context))) {
       try {
         return call.proceed();
       } catch (Throwable failure) {

@@ -1,0 +1,25 @@
+//go:build unix
+
+package keyspan
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+)
+
+// isChosen says whether a run of `keyspan drill` needs a test. A subtest needs its parent, and a
+// parent needs all of its subtests. Every test runs if this process cannot read the drill's file.
+func isChosen(name string) bool {
+	var chosen struct{ Tests []string }
+	content, err := os.ReadFile(os.Getenv("KEYSPAN_DRILL_TESTS"))
+	if err != nil || json.Unmarshal(content, &chosen) != nil {
+		return true
+	}
+	for _, test := range chosen.Tests {
+		if test == name || strings.HasPrefix(test, name+"/") || strings.HasPrefix(name, test+"/") {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,28 @@
+// What a drill's report says about the tests that it has repeated.
+import { count } from '../../analysis/record-text.js';
+
+const WHOLE_REASONS = {
+  'unknown-test': 'a call belongs to no known test',
+  dependent: 'its tests fail or act differently without the others',
+  'not-reached': 'its tests alone did not reach the place',
+  outage: 'its outage outlasts a few tests',
+  runner: 'the test runner leaves no tests out',
+} as const;
+
+/** Why a run with a failure has taken the whole suite. */
+export type WholeReason = keyof typeof WHOLE_REASONS;
+
+export interface RepeatedTests {
+  /** how many different tests have run with a failure, in the runs that left out the others */
+  readonly tests: number;
+  readonly wholeRuns: Partial<Record<WholeReason, number>>;
+}
+
+export function formatRepeatedTests({ tests, wholeRuns }: RepeatedTests): string {
+  const ofWhole = Object.entries(WHOLE_REASONS).flatMap(([reason, text]) => {
+    const runs = wholeRuns[reason as WholeReason];
+    return runs ? `${count(runs, 'run')} took the whole suite: ${text}.` : [];
+  });
+  const ofSubsets = tests > 0 ? [`Repeated ${count(tests, 'test')} without the others.`] : [];
+  return [...ofSubsets, ...ofWhole].join(' ');
+}

@@ -1,0 +1,52 @@
+// Chooses the tests that a run with a failure needs. Pure.
+import type { Places } from '../places/places.js';
+import type { KnownSite } from '../places/sites.js';
+import { findCall, listStretches, type LocatedCall, type LoggedRun } from './located-calls.js';
+
+export interface TestChoice {
+  /** sorted */
+  readonly tests: readonly string[];
+  /** the call that the whole suite's run would hit at each site. `short-pages` hits no single one */
+  readonly aims: ReadonlyMap<KnownSite, LocatedCall>;
+}
+
+/** @returns undefined if one of the calls has no known test */
+export function chooseTests(
+  places: Places,
+  sites: readonly KnownSite[],
+  normal: LoggedRun,
+): TestChoice | undefined {
+  const calls = new Set(sites.map(({ call }) => call));
+  const byCall = new Map([...calls].map((call) => [call, listStretches(normal, call)]));
+  const tests = new Set<string | undefined>();
+  const aims = new Map<KnownSite, LocatedCall>();
+  for (const site of sites) {
+    const stretches = byCall.get(site.call) ?? [];
+    if (places.failure === 'short-pages') {
+      // it shortens every list of the action
+      if (stretches.length === 0) return undefined;
+      for (const { test } of stretches) tests.add(test);
+      continue;
+    }
+    const atSite = stretches.filter((stretch) => stretch.site === site);
+    const aim =
+      places.failure === 'not-yet-visible'
+        ? findCall(stretches, 'inRun', site.first)
+        : findCall(atSite, 'atSite', places.chooseNth(site));
+    if (!aim) return undefined;
+    aims.set(site, aim);
+    tests.add(aim.test).add(findNextTest(aim, stretches) ?? aim.test);
+  }
+  const names = [...tests].filter((test) => test !== undefined);
+  return names.length === tests.size ? { tests: names.sort(), aims } : undefined;
+}
+
+/** A dead session or a cached error harms what follows, above all in the same process. */
+function findNextTest(aim: LocatedCall, stretches: readonly LocatedCall[]): string | undefined {
+  const later = stretches.filter(
+    ({ test, inRun }) => inRun > aim.inRun && test !== undefined && test !== aim.test,
+  );
+  const isInSameProcess = ({ site }: LocatedCall): boolean =>
+    site?.process?.id === aim.site?.process?.id;
+  return (later.find(isInSameProcess) ?? later[0])?.test;
+}
