@@ -7,6 +7,7 @@ import { KeyspanClient } from '../../dist/client/client.js';
 import { runScenario } from '../lab/sandbox.mjs';
 import { execFileSync, run, withDeadline } from './deadlines.mjs';
 import { drillCalls } from './drill-calls.mjs';
+import { drillSuite } from './drill-suite.mjs';
 import { drill } from './drill.mjs';
 import { median, middle } from './figures.mjs';
 import { archive } from './archive.mjs';
@@ -266,6 +267,7 @@ const LONG = {
   cold: () => cold({ root, program: CLI }),
   idle: () => idle({ root, program: CLI }),
   pytest: () => pytest({ root, program: CLI }),
+  'drill-suite': () => drillSuite({ root, program: CLI }),
   vitest: () => vitest({ root }),
   archive: () => archive({ root }),
   install: () => install({ root, cli: cliAt }),

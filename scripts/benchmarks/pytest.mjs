@@ -12,29 +12,35 @@ const KIT = new URL('../../kits/python/src', import.meta.url).pathname;
 const PACKAGES = ['boto3==1.45.8', 'moto[kms]==5.2.7', 'pytest==9.2.0'];
 const TESTS = 200;
 const ROUNDS = 3;
-const WITH_KIT = ['-p', 'keyspan.plugin'];
+export const WITH_KIT = ['-p', 'keyspan.plugin'];
 
 const compare = (value, reference) => ({ value, reference, ratio: value / reference });
 
-/** @param context `root`: a directory; `program`: the path of the CLI */
-export function pytest({ root, program }) {
+/** Installs pytest, and returns its command and the variables that the checkout's kit needs. */
+export function preparePytest({ root, program }) {
   const python = join(root, 'venv/bin/python');
   execFileSync('python3', ['-m', 'venv', join(root, 'venv')]);
   execFileSync(python, ['-m', 'pip', 'install', '--quiet', ...PACKAGES]);
   const env = {
     ...process.env,
-    BENCH_RESULT: join(root, 'pytest-result'),
-    BENCH_TESTS: String(TESTS),
     KEYSPAN_COMMAND: program,
     KEYSPAN_HOME: '',
     PYTHONPATH: KIT,
     PYTHONDONTWRITEBYTECODE: '1',
   };
-  const run = (...words) =>
-    execFileSync(python, ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', ...words], {
-      env,
-      cwd: root,
-    });
+  return { command: [python, '-m', 'pytest', '-q', '-p', 'no:cacheprovider'], env };
+}
+
+/** @param context `root`: a directory; `program`: the path of the CLI */
+export function pytest({ root, program }) {
+  const prepared = preparePytest({ root, program });
+  const [python, ...usual] = prepared.command;
+  const env = {
+    ...prepared.env,
+    BENCH_RESULT: join(root, 'pytest-result'),
+    BENCH_TESTS: String(TESTS),
+  };
+  const run = (...words) => execFileSync(python, [...usual, ...words], { env, cwd: root });
   const timeRun = (test) => {
     const begin = performance.now();
     run(...WITH_KIT, `${SUITE}::${test}`);

@@ -26,6 +26,7 @@ import { provideKits, type Kits } from '../support/programs/kits.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
+import { choose } from './chosen-tests.js';
 import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 
@@ -165,6 +166,19 @@ describe('the Python kit', () => {
     expect(await outputIn(folder, pytest, { PATH })).toContain('4 passed');
   });
 
+  test('repeats only the tests that a drill needs, and in one process', MANY_STEPS, async () => {
+    const drill = [bin('keyspan'), 'drill', '--hsms=1', '--only=request-refused', '--'];
+    const pytest = [bin('python'), '-m', 'pytest', '-n2', '--dist=loadfile', 'test_drilled.py'];
+    const EXECUTIONS = join(folder, 'executions');
+    const output = await outputOfFailure(folder, [...drill, ...pytest], { PATH, EXECUTIONS });
+    expect(output).toContain('Drill: 1 passed, 1 failed.');
+    expect(output).toContain('Repeated 2 tests without the others.');
+    const afterNormalRun = readFileSync(EXECUTIONS, 'utf8').trim().split('\n').slice(3);
+    expect(new Set(afterNormalRun)).toEqual(
+      new Set(['test_passes_errors_on master', 'test_swallows_errors master']),
+    );
+  });
+
   test('satisfies ruff and mypy', MANY_STEPS, async () => {
     const source = packageFile('kits/python');
     const run = (tool: string, ...words: string[]): Promise<string> =>
@@ -208,6 +222,15 @@ describe('the Go kit', () => {
     expect(await outputIn(folder, command, env())).toMatch(/^ok/);
     const missing = outputIn(folder, command, { ...env(), KEYSPAN_COMMAND: 'no-keyspan' });
     await expect(missing).rejects.toThrow("Unpack Keyspan's archive");
+  });
+
+  test("skips the tests that a drill does not need, outside Go's cache", MANY_STEPS, async () => {
+    const [, name] = /func (Test\w+)/.exec(readExample('go')) ?? [];
+    const run = (chosen: object) =>
+      outputIn(folder, [go, 'test', '-v', '.'], { ...env(), ...chosen });
+    expect(await run(choose(`${name}Other`))).toContain(`--- SKIP: ${name}`);
+    expect(await run({})).toContain(`--- PASS: ${name}`);
+    expect(await run(choose(`${name}/subtest`))).toContain(`--- PASS: ${name}`);
   });
 
   test('satisfies go vet and gofmt', MANY_STEPS, async () => {
@@ -272,6 +295,20 @@ describe('the Java kit', () => {
     const command = files.find((file) => file.endsWith('/keyspan.cjs')) ?? expect.unreachable();
     write(join(top, 'cache', command), '');
     expect(await run()).toContain('Tests run: 2, Failures: 0, Errors: 0');
+  });
+
+  test('runs only the tests that a drill needs', MANY_STEPS, async () => {
+    const plain = 'class Unneeded { @org.junit.jupiter.api.Test void fails() { assert false; } }';
+    write(join(folder, 'src/test/java/Unneeded.java'), plain);
+    const [, method] = /void (\w+)\(/.exec(readExample('java')) ?? [];
+    const command = [...mvn, 'test', '-Dtest=*Test,Unneeded'];
+    const output = await outputIn(folder, command, {
+      PATH,
+      MAVEN_OPTS,
+      ...choose(`AgainTest#${method}`),
+    });
+    expect(output).toMatch(/Tests run: 1, .* in AgainTest/);
+    expect(output).not.toMatch(/FailoverTest|Running Unneeded/);
   });
 
   test('does not share with the other jobs of a CI agent', MANY_STEPS, async () => {

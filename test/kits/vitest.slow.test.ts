@@ -11,6 +11,7 @@ import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS, step } from '../support/step.js';
+import { choose } from './chosen-tests.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 import { UnpackedTarball } from './vitest-project.js';
 
@@ -98,6 +99,26 @@ const VERSIONS = [
   ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
   ['the newest vitest', ['--pool=forks'], NEWEST],
 ] as const;
+
+test.for(sample(VERSIONS, 2))(
+  'only the files and tests that a drill needs run with %s',
+  MANY_STEPS,
+  async ([, pool, wanted], context) => {
+    const { node, project } = await provide(wanted, context);
+    write(project, 'drilled/other.spec.mjs', "throw new Error('imported');");
+    const source = `import { beforeAll, describe, expect, test } from 'vitest';
+      test('other', () => expect.unreachable());
+      describe('others', () => { beforeAll(() => expect.unreachable()); test('a', () => {}); });
+      describe('group', () => { test('a', () => {}); test('a', () => {}); });`;
+    write(project, 'drilled/chosen.spec.mjs', source);
+    const chosen = choose('drilled/chosen.spec.mjs > group > a (2)');
+    const env = { ...createEnvironment(process.env), ...chosen };
+    const { code, stdout } = await start(project, [node, VITEST, 'run', 'drilled/', ...pool], env)
+      .ended;
+    expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed \| 2 skipped/);
+    expect(code).toBe(0);
+  },
+);
 
 test.for(sample(VERSIONS, 2))(
   'fixtures and reasons work with %s',

@@ -5,6 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
+import { choose } from '../kits/chosen-tests.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
@@ -296,6 +297,13 @@ describe('a program', () => {
       }, 60_000);`;
     for (const name of ['a', 'b']) writeFileSync(join(project, `${name}.test.js`), body);
     expect(await outputIn(project, ['node', program], ONE_HSM)).toMatch(/Tests: +2 passed/);
+
+    const nested = "describe('a', () => { test('b', () => {}); test('c', () => {}); });";
+    writeFileSync(join(project, 'chosen.test.js'), JEST_HOOKS + nested);
+    const inDrill = { ...ONE_HSM, ...choose('a c') };
+    expect(await outputIn(project, ['node', program, 'chosen'], inDrill)).toMatch(
+      /Tests: +1 skipped, 1 passed/,
+    );
 
     writeFileSync(join(project, 'reasons.test.js'), JEST_HOOKS + JEST_FAILURES);
     const words = `node ${program} reasons --json --outputFile results.json || true`;

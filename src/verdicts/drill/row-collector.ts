@@ -13,13 +13,13 @@ import { describePlace, locateHits } from './places/hits.js';
 import type { Places } from './places/places.js';
 import { RunQueue } from './places/run-queue.js';
 import type { KnownSite } from './places/sites.js';
+import { isMissed, type Batch, type Trial } from './places/trial.js';
 import { formatRepetition, isForServer, type RowChoice } from './plan.js';
 import { showRun } from './progress.js';
 import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
 import type { Schedule } from './schedule.js';
 import { Subsets } from './subsets/subsets.js';
-import { isMissed, type Batch, type Trial } from './trial.js';
 
 /** Whether a row has failed only by its comparison with the normal run. */
 const dependsOnNormalRun = ({ result, unfinished, violation }: DrillRow): boolean =>

@@ -67,3 +67,15 @@ test('a test whose worker has died during its claim is named to the others', asy
   const next = await handlers.TestBegin({ ...common, owner: process.pid, name: 'next', pid: 2 });
   expect(await handlers.TestRefusals(next)).toMatchObject({ abandoned: 'crashes' });
 });
+
+test.each([
+  ['another process', { pid: 2 }, {}, 'b'],
+  ['its set-up', { isSetUp: true }, {}, 'b'],
+  ['its parent', {}, { name: 'a/sub' }, 'a/sub'],
+  ['a test in a parallel thread', {}, {}, undefined],
+  ['a thread of the runner', { thread: 1 }, { thread: 2 }, undefined],
+  ['a test, if it is set-up itself', { pid: 2 }, { isSetUp: true }, undefined],
+])('beside %s, a drill can repeat the test of a call', async (_, first, second, expected) => {
+  const { tests } = await begin({ pid: 1, ...first }, { pid: 1, ...second });
+  expect(tests.findRepeatable(1)).toBe(expected);
+});

@@ -6,7 +6,7 @@ import { findCall, listStretches, type LocatedCall, type LoggedRun } from './loc
 export interface TestChoice {
   /** sorted */
   readonly tests: readonly string[];
-  /** the call that the whole suite's run would hit at each site. `short-pages` hits no single one */
+  /** the call that a run of the whole suite would hit at each site; none for `short-pages` */
   readonly aims: ReadonlyMap<KnownSite, LocatedCall>;
 }
 

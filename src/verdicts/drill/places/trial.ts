@@ -1,10 +1,10 @@
-import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
-import type { NormalRuns } from './normal-runs.js';
-import type { ObservedRun } from './observed-run.js';
-import type { Hit } from './places/hits.js';
-import type { Places } from './places/places.js';
-import type { Batch as QueuedBatch } from './places/run-queue.js';
-import type { KnownSite } from './places/sites.js';
+import type { PlannedFailure } from '../../../protocol/keyspan/drill/drill.js';
+import type { NormalRuns } from '../normal-runs.js';
+import type { ObservedRun } from '../observed-run.js';
+import type { Hit } from './hits.js';
+import type { Places } from './places.js';
+import type { Batch as QueuedBatch } from './run-queue.js';
+import type { KnownSite } from './sites.js';
 
 export type Batch = QueuedBatch<Places, KnownSite>;
 

@@ -1,0 +1,109 @@
+// A test runner and its suite, whose calls go straight to a drill's recorder.
+import { randomUUID } from 'node:crypto';
+import type { ApplicationCall } from '../../../src/core/faults/application-faults.js';
+import { Coverage } from '../../../src/verdicts/drill/places/coverage.js';
+import type { DrillPlan } from '../../../src/verdicts/drill/plan.js';
+import { RowCollector } from '../../../src/verdicts/drill/row-collector.js';
+import { runNormally } from '../../../src/verdicts/drill/runs.js';
+import { scheduleRuns } from '../../../src/verdicts/drill/schedule.js';
+import { DrillRun } from '../../../src/verdicts/recorder/drills/drill-run.js';
+import { OutputLog } from '../../../src/verdicts/runner/output-log.js';
+
+export interface Scene {
+  /** Sends a request, and repeats it as an SDK does. A key without an alias is new in each run. */
+  readonly send: (
+    action: string,
+    key: { alias: string } | { id: string },
+    error?: string,
+  ) => Promise<void>;
+  /** what the tests of one run share */
+  readonly state: Record<string, unknown>;
+}
+
+type Body = (scene: Scene) => Promise<unknown>;
+
+export interface Suite {
+  readonly tests: Readonly<Record<string, Body>>;
+  /** runs before the first test, outside any */
+  readonly setUp?: Body;
+  /** `silent`: it has no kit. `stubborn`: it runs all tests. `coverage`: it fails unless all run */
+  readonly runner?: 'silent' | 'stubborn' | 'coverage';
+}
+
+const RETRIED = new Set(['ThrottlingException', 'KMSInternalException']);
+
+async function runSuite(suite: Suite, request, chosen: readonly string[] | undefined) {
+  let current: string | undefined;
+  const findName = () => (suite.runner === 'silent' ? undefined : current);
+  using run = new DrillRun(request.failure, {
+    isByTest: request.isByTest,
+    events: { faultEvent: () => undefined },
+    tests: { findName, findRepeatable: findName, hasSeenAny: true },
+    claim: () => true,
+    findKms: () => ({
+      revision: 0,
+      findResources: () => ({ keys: [] }),
+      nameKey: ({ params }) => params,
+    }),
+  });
+  const random = randomUUID();
+  const send: Scene['send'] = async (action, key, error) => {
+    const params =
+      'alias' in key ? { identity: key.alias, name: key.alias } : { identity: key.id + random };
+    const call: ApplicationCall = {
+      name: `kms:${action}`,
+      kms: { params, region: '' },
+      program: 'runner',
+      programName: 'runner',
+    };
+    const { injection, observe } = run.begin(call);
+    const code = injection?.action.code ?? error;
+    const failure = Object.assign(new Error(code), { code });
+    const answer = observe(() => (code ? Promise.reject(failure) : undefined));
+    await (RETRIED.has(code) ? answer.catch(() => send(action, key, error)) : answer);
+  };
+  const scene = { send, state: {} };
+  const log = new OutputLog();
+  const all = Object.keys(suite.tests);
+  const names = all.filter(
+    (name) => suite.runner === 'stubborn' || (chosen?.includes(name) ?? true),
+  );
+  let code = suite.runner === 'coverage' && names.length < all.length ? 1 : 0;
+  const fail = (error: Error): void => {
+    log.add(Buffer.from(`${error.message}\n`));
+    code = 1;
+  };
+  await suite.setUp?.(scene).catch(fail);
+  for (current of names) await suite.tests[current](scene).catch(fail);
+  const ended = { code, ms: 1, endedAtMs: Date.now(), isHung: false, output: log.end, log };
+  return { ...ended, record: { gaps: [], drill: run.observation }, executions: names.length };
+}
+
+/** @returns each row as a line, how many tests have run in all, and what the report says of that */
+export async function drillSuite(suite: Suite, plan: DrillPlan = {}) {
+  let executions = 0;
+  const runner = {
+    plan: { command: ['runner'] },
+    signal: new AbortController().signal,
+    keepLogs: async () => undefined,
+    runCaptured: async ({ drill: request }, { tests }) => {
+      const run = await runSuite(suite, request, tests);
+      executions += run.executions;
+      return run;
+    },
+  };
+  const drill = { ...plan, runner };
+  const normal = await runNormally(drill);
+  const schedule = scheduleRuns(drill, normal);
+  const coverage = new Coverage(
+    schedule.failures.map(({ failure }) => failure),
+    normal,
+  );
+  const collector = new RowCollector(drill, normal, schedule, coverage);
+  await collector.collect();
+  if (collector.stopped) throw new Error(collector.stopped);
+  const rows = collector.rows.flatMap(({ failure, place, places, result, violation }) =>
+    (places ?? [place]).map((name) => `${failure} at ${name}: ${violation ?? result}`),
+  );
+  return { rows: rows.sort(), executions, repeated: collector.subsets?.summary };
+}
