@@ -115,7 +115,7 @@ test.for(sample(VERSIONS, 2))(
     const env = { ...createEnvironment(process.env), ...chosen };
     const { code, stdout } = await start(project, [node, VITEST, 'run', 'drilled/', ...pool], env)
       .ended;
-    expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed \| 2 skipped/);
+    expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed .*\(4\)/);
     expect(code).toBe(0);
   },
 );
