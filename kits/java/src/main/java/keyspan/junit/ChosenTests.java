@@ -10,7 +10,9 @@ import org.junit.platform.engine.TestDescriptor;
 import org.junit.platform.engine.support.descriptor.MethodSource;
 import org.junit.platform.launcher.PostDiscoveryFilter;
 
-/** Leaves out the tests that a run of {@code keyspan drill} does not need. JUnit finds it itself. */
+/**
+ * Leaves out the tests that a run of {@code keyspan drill} does not need. JUnit finds it itself.
+ */
 public final class ChosenTests implements PostDiscoveryFilter {
   private final Optional<Set<String>> names = read();
 
