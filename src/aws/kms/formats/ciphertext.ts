@@ -7,24 +7,38 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Sealed } from '../../../core/vault.js';
 
 /**
- * The ciphertext blob of symmetric KMS keys. Its format never changes: see
- * docs/reference/formats.md for the layout, and src/aws/kms/DESIGN.md for the reasons.
+ * The ciphertext blob of symmetric KMS keys. Every version stays readable: see
+ * docs/reference/formats.md for the layouts, and src/aws/kms/DESIGN.md for the reasons.
  */
-export const CIPHERTEXT = {
-  /** "KSP" and the version */
-  magic_bytes: 4,
-  kind_bytes: 1,
-  key_id_bytes: 16,
-  material_id_bytes: 32,
+const CIPHERTEXT = {
+  /** "KSP", the version, the kind of key id, the key id and the material id */
   header_bytes: 53,
+  length_bytes: 2,
   iv_bytes: 12,
   tag_bytes: 16,
 } as const;
 
-/** The version of blobs from KMS's own vaults. 0x02 is reserved for external key stores. */
-const VERSION_CLUSTER = 0x01;
+const MAGIC = Buffer.from('KSP');
+const VERSION_UNPADDED = 0x01;
+const VERSION = 0x02;
 
-const MAGIC = Buffer.from([0x4b, 0x53, 0x50, VERSION_CLUSTER]);
+/** How many bytes AWS adds to a plaintext of at least a given length, longest first. */
+const AWS_OVERHEADS: readonly (readonly [fromLength: number, overhead: number])[] = [
+  [229, 162],
+  [183, 161],
+  [177, 160],
+  [174, 159],
+  [160, 158],
+  [101, 157],
+  [56, 156],
+  [51, 155],
+  [49, 154],
+  [36, 153],
+];
+const AWS_OVERHEAD_MIN = 152;
+
+const PADDING_AT = CIPHERTEXT.header_bytes + CIPHERTEXT.length_bytes;
+
 const KIND_UUID = 0x00;
 const KIND_MULTI_REGION = 0x01;
 const KIND_FREE = 0x02;
@@ -55,28 +69,43 @@ function encodeKeyId(id: string): readonly [kind: number, hex: string] {
   return [KIND_UUID, id.replaceAll('-', '')];
 }
 
-/** Encodes the first 53 bytes of every blob encrypted with this material. */
+/** Encodes the first 53 bytes of every new blob that this material encrypts. */
 export function encodeHeader(keyId: KmsKeyId, materialId: MaterialId): Uint8Array {
   const [kind, hex] = encodeKeyId(keyId);
-  const header = Buffer.concat([MAGIC, Buffer.from([kind]), parseHex(hex), parseHex(materialId)]);
+  const start = Buffer.of(...MAGIC, VERSION, kind);
+  const header = Buffer.concat([start, parseHex(hex), parseHex(materialId)]);
   assert(header.length === CIPHERTEXT.header_bytes, 'a key id has 16 bytes, a material id 32');
   return header;
 }
 
+/** The length of the blob that AWS returns for a plaintext of this length. */
+function measureBlob(length: number): number {
+  const [, overhead = AWS_OVERHEAD_MIN] = AWS_OVERHEADS.find(([from]) => length >= from) ?? [];
+  return length + overhead;
+}
+
+/** Builds a blob of the newest version, which is padded to the length of AWS's. */
 export function formatCiphertext(header: Uint8Array, sealed: Sealed): Uint8Array {
   assert(sealed.iv.length === CIPHERTEXT.iv_bytes, 'an IV of 12 bytes');
   assert(sealed.tag.length === CIPHERTEXT.tag_bytes, 'a tag of 16 bytes');
   assert(header.length === CIPHERTEXT.header_bytes, 'a header of 53 bytes');
   const { iv, ciphertext, tag } = sealed;
-  const { header_bytes, iv_bytes, tag_bytes } = CIPHERTEXT;
-  const textAt = header_bytes + iv_bytes;
-  const blob = Buffer.allocUnsafe(textAt + ciphertext.length + tag_bytes);
+  const blob = Buffer.allocUnsafe(measureBlob(ciphertext.length));
+  const tagAt = blob.length - tag.length;
+  const textAt = tagAt - ciphertext.length;
+  const ivAt = textAt - iv.length;
   blob.set(header, 0);
-  blob.set(iv, header_bytes);
+  blob.writeUInt16BE(ciphertext.length, header.length);
+  blob.fill(0, PADDING_AT, ivAt);
+  blob.set(iv, ivAt);
   blob.set(ciphertext, textAt);
-  blob.set(tag, textAt + ciphertext.length);
+  blob.set(tag, tagAt);
   return blob;
 }
+
+/** Whether a blob begins like one of Keyspan's, even if the rest is damaged. */
+export const hasCiphertextMagic = (blob: Uint8Array): boolean =>
+  MAGIC.every((byte, at) => blob[at] === byte);
 
 /**
  * Parses a blob without authenticating it. Returns `undefined` if it is not in Keyspan's format.
@@ -85,19 +114,32 @@ export function parseCiphertext(blob: Uint8Array, ids?: FreeIds): ParsedCipherte
   const { header_bytes, iv_bytes, tag_bytes } = CIPHERTEXT;
   if (blob.length > LIMITS.kms_ciphertext_max_bytes) return undefined;
   if (blob.length <= header_bytes + iv_bytes + tag_bytes) return undefined;
+  if (!hasCiphertextMagic(blob)) return undefined;
   const bytes = asBuffer(blob);
-  if (bytes.compare(MAGIC, 0, MAGIC.length, 0, MAGIC.length) !== 0) return undefined;
+  const ivAt = locateIv(bytes);
   const keyId = decodeKeyId(bytes, ids);
-  if (keyId === undefined) return undefined;
+  if (ivAt === undefined || keyId === undefined) return undefined;
   const tagAt = blob.length - tag_bytes;
   return {
     keyId,
     materialId: bytes.toString('hex', header_bytes - 32, header_bytes) as MaterialId,
     header: bytes.subarray(0, header_bytes),
-    iv: bytes.subarray(header_bytes, header_bytes + iv_bytes),
-    ciphertext: bytes.subarray(header_bytes + iv_bytes, tagAt),
+    iv: bytes.subarray(ivAt, ivAt + iv_bytes),
+    ciphertext: bytes.subarray(ivAt + iv_bytes, tagAt),
     tag: bytes.subarray(tagAt),
   };
+}
+
+/** Returns the IV's offset, or undefined if the version, the length or the padding is wrong. */
+function locateIv(blob: Buffer): number | undefined {
+  const { header_bytes, iv_bytes, tag_bytes } = CIPHERTEXT;
+  const version = blob[MAGIC.length];
+  if (version === VERSION_UNPADDED) return header_bytes;
+  if (version !== VERSION) return undefined;
+  const length = blob.readUInt16BE(header_bytes);
+  if (length === 0 || blob.length !== measureBlob(length)) return undefined;
+  const ivAt = blob.length - tag_bytes - length - iv_bytes;
+  return blob.subarray(PADDING_AT, ivAt).every((byte) => byte === 0) ? ivAt : undefined;
 }
 
 function decodeKeyId(blob: Buffer, ids: FreeIds | undefined): KmsKeyId | undefined {

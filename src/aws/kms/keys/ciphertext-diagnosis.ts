@@ -3,17 +3,18 @@ import { asBuffer } from '../../../core/bytes.js';
 import type { ErrorCode } from '../../../core/errors.js';
 import { MODULUS_BYTES } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
-import { parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
+import { hasCiphertextMagic, parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
 import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { KmsRequest } from '../requests/request.js';
 import { locateOwnKey } from './region-diagnosis.js';
 
 /**
- * Whether a blob was converted to text and back. An intact blob contains 60 random bytes, which in
- * practice are never valid UTF-8.
+ * Whether one of Keyspan's blobs was converted to text and back. An intact blob contains 60 random
+ * bytes, which in practice are never valid UTF-8.
  */
-export const wasConvertedToText = (blob: Uint8Array): boolean => isUtf8(blob);
+export const wasConvertedToText = (blob: Uint8Array): boolean =>
+  hasCiphertextMagic(blob) && isUtf8(blob);
 
 /** the first bytes of files from `keyspan encrypt` */
 const FILE = 'KEYSPANENV';
@@ -36,13 +37,14 @@ export function ciphertextFault(
   const account = ciphertext && records.findKeyAccount(ciphertext.keyId);
   const key = account && records.key(account, request.caller.region, ciphertext.keyId);
   if (code === 'InvalidCiphertextException') {
+    if (wasConvertedToText(blob)) {
+      return 'the ciphertext is damaged: its bytes were converted to text';
+    }
     if (!ciphertext) {
       const isRsa = algorithm?.startsWith('RSA') === true;
       const encoding = diagnoseEncoding(blob, isRsa ? hasModulusLength : isCiphertext);
       return encoding ?? (isRsa ? diagnoseRsa(blob, givenKey) : diagnoseForeign(blob, request));
     }
-    if (wasConvertedToText(blob))
-      return 'the ciphertext is damaged: its bytes were converted to text';
     const material = key && records.material(key, ciphertext.materialId);
     if (material && !material.hsmKey) return 'its version of the key was deleted or given up';
     const names = context && context.size > 0 ? [...context.keys()].join(', ') : 'none';

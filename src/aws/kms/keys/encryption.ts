@@ -13,6 +13,7 @@ import {
 } from '../../../core/vault.js';
 import type { EncryptionAlgorithm } from '../../../protocol/aws/kms-fields.js';
 import {
+  authenticatedData,
   formatCiphertext,
   type EncryptionContext,
   type ParsedCiphertext,
@@ -143,8 +144,8 @@ export function openSource(
   const material = kms.records.material(key, ciphertext.materialId);
   // material that has never been current cannot have encrypted anything
   if (!isHeld(material) || material.imported?.isPending) throw invalidCiphertext();
-  // the ciphertext's header equals the material's, because both name the same key and material
-  const aad = additionalData(material, method.context);
+  // the material's own header is that of the newest version, and the ciphertext may be older
+  const aad = authenticatedData(ciphertext.header, method.context);
   const { iv, tag } = ciphertext;
   const input = { iv, ciphertext: ciphertext.ciphertext, tag, aad };
   return { material, vault: getVault(kms, material), step: { key: material.hsmKey, input } };

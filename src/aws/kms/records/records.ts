@@ -247,7 +247,7 @@ export interface StoredKey extends KeyRecord {
 
 export interface StoredMaterial extends MaterialRecord {
   readonly kind: 'material';
-  /** the first bytes of every ciphertext under this material */
+  /** the first bytes of every new ciphertext under this material */
   readonly header: Uint8Array;
   /** GCM's additional authenticated data without an encryption context */
   readonly aad: Uint8Array;

@@ -1,3 +1,4 @@
+import { createCipheriv } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import {
   ALICE,
@@ -61,7 +62,7 @@ describe('Encrypt and Decrypt', () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     const made = await at.call('Encrypt', { KeyId, Plaintext: Buffer.alloc(4096, 7) });
-    expect(made.CiphertextBlob).toHaveLength(4096 + 81);
+    expect(made.CiphertextBlob).toHaveLength(4258);
     const opened = await at.call('Decrypt', { CiphertextBlob: made.CiphertextBlob });
     expect(Buffer.compare(opened.Plaintext, Buffer.alloc(4096, 7))).toBe(0);
     expect(await at.refused('Encrypt', { KeyId, Plaintext: Buffer.alloc(4097) })).toBe(
@@ -113,6 +114,33 @@ describe('Encrypt and Decrypt', () => {
     }
     const longer = Buffer.concat([CiphertextBlob, Buffer.of(0)]);
     expect(await at.refused('Decrypt', { CiphertextBlob: longer })).toBe(INVALID);
+  });
+
+  test('a blob cannot be turned into one of the unpadded version', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId } = await at.createKey();
+    const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: plaintext() });
+    const parts = [CiphertextBlob.subarray(0, 53), CiphertextBlob.subarray(55 + 69)];
+    const unpadded = Buffer.concat(parts).fill(1, 3, 4);
+    expect(await at.refused('Decrypt', { CiphertextBlob: unpadded })).toBe(INVALID);
+  });
+
+  test('a blob of the unpadded version decrypts, and ReEncrypt pads it', async () => {
+    await using at = await KmsFixture.open();
+    const material = Buffer.alloc(32, 9);
+    const Tags = [{ TagKey: '_custom_key_material_', TagValue: material.toString('base64') }];
+    const { KeyId, CurrentKeyMaterialId } = await at.createKey({ Tags });
+    const id = KeyId.replaceAll('-', '');
+    const header = Buffer.from(`4b53500100${id}${CurrentKeyMaterialId}`, 'hex');
+    const iv = Buffer.alloc(12, 1);
+    const cipher = createCipheriv('aes-256-gcm', material, iv);
+    cipher.setAAD(Buffer.concat([header, Buffer.alloc(4)]));
+    const parts = [header, iv, cipher.update(plaintext()), cipher.final(), cipher.getAuthTag()];
+    const old = { CiphertextBlob: Buffer.concat(parts) };
+    expect(text((await at.call('Decrypt', old)).Plaintext)).toBe('attack at dawn');
+    const { CiphertextBlob } = await at.call('ReEncrypt', { ...old, DestinationKeyId: KeyId });
+    expect(CiphertextBlob).toHaveLength(14 + 152);
+    expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('attack at dawn');
   });
 
   test('blobs not created by Keyspan are refused, even if the request names the key', async () => {

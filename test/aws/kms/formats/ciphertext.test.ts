@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { createDecipheriv } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { assert, describe, expect, test } from 'vitest';
 import {
   newKmsKeyId,
   newMaterialId,
@@ -16,9 +16,6 @@ import {
   parseCiphertext,
 } from '../../../../src/aws/kms/formats/ciphertext.js';
 
-/** reserved for a blob whose inner part was created by an external key store */
-const VERSION_EXTERNAL = 0x02;
-
 interface Vector {
   readonly name: string;
   readonly keyId: string;
@@ -29,11 +26,18 @@ interface Vector {
   readonly aad: string;
   readonly blob: string;
 }
-const file = new URL('../../../vectors/ciphertext.json', import.meta.url);
-const { key, vectors } = JSON.parse(readFileSync(file, 'utf8')) as {
-  key: string;
-  vectors: Vector[];
-};
+type VersionedVector = Vector & { readonly key: string; readonly version: number };
+
+function readVectors(name: string, version: number): VersionedVector[] {
+  const file = new URL(`../../../vectors/${name}`, import.meta.url);
+  const { key, vectors } = JSON.parse(readFileSync(file, 'utf8')) as {
+    key: string;
+    vectors: Vector[];
+  };
+  return vectors.map((vector) => ({ ...vector, key, version }));
+}
+const NEWEST = readVectors('ciphertext-v2.json', 2);
+const ALL = [...readVectors('ciphertext.json', 1), ...NEWEST];
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const bytes = (text: string): Buffer => Buffer.from(text, 'hex');
@@ -41,38 +45,44 @@ const bytes = (text: string): Buffer => Buffer.from(text, 'hex');
 /**
  * Decrypts a vector by following docs/reference/formats.md, independently of the code under test.
  */
-function decryptIndependently(vector: Vector): string {
+function decryptIndependently(vector: VersionedVector): string {
   const blob = bytes(vector.blob);
   const isMultiRegion = vector.keyId.startsWith('mrk-');
   const digits = vector.keyId.replace(/^mrk-/, '').split('-').join('');
-  const header = `4b535001${isMultiRegion ? '01' : '00'}${digits}${vector.materialId}`;
+  const header = `4b53500${vector.version}${isMultiRegion ? '01' : '00'}${digits}${vector.materialId}`;
   const length = (text: string): string => Buffer.byteLength(text).toString(16).padStart(8, '0');
   const field = (text: string): string => length(text) + Buffer.from(text).toString('hex');
   const pairs = [...vector.context]
     .sort(([a], [b]) => (hex(Buffer.from(a)) < hex(Buffer.from(b)) ? -1 : 1))
     .map(([name, value]) => field(name) + field(value));
   const count = vector.context.length.toString(16).padStart(8, '0');
-  const cipher = createDecipheriv('aes-256-gcm', bytes(key), blob.subarray(53, 65));
+  const textAt = vector.version === 1 ? 65 : blob.length - 16 - blob.readUInt16BE(53);
+  const iv = blob.subarray(textAt - 12, textAt);
+  const cipher = createDecipheriv('aes-256-gcm', bytes(vector.key), iv);
   cipher.setAAD(bytes(header + count + pairs.join('')));
   cipher.setAuthTag(blob.subarray(-16));
-  return cipher.update(blob.subarray(65, -16), undefined, 'hex') + cipher.final('hex');
+  return cipher.update(blob.subarray(textAt, -16), undefined, 'hex') + cipher.final('hex');
 }
 
 describe('published vectors', () => {
-  test.each(vectors)('$name decrypts as docs/reference/formats.md describes', (vector) => {
+  test.each(ALL)('version $version, $name: decrypts as the manual describes', (vector) => {
     expect(decryptIndependently(vector)).toBe(vector.plaintext);
   });
 
-  test.each(vectors)('$name is what the code reads and writes', (vector) => {
+  test.each(ALL)('version $version, $name: is read', (vector) => {
     const parsed = parseCiphertext(bytes(vector.blob));
-    expect(parsed).toBeDefined();
-    if (!parsed) return;
+    assert(parsed);
     expect(parsed.keyId).toBe(vector.keyId);
     expect(parsed.materialId).toBe(vector.materialId);
     expect(hex(parsed.iv)).toBe(vector.iv);
+    expect(parsed.ciphertext).toHaveLength(vector.plaintext.length / 2);
+    expect(hex(authenticatedData(parsed.header, new Map(vector.context)))).toBe(vector.aad);
+  });
+
+  test.each(NEWEST)('$name: is written', (vector) => {
+    const parsed = parseCiphertext(bytes(vector.blob));
+    assert(parsed);
     const header = encodeHeader(vector.keyId as KmsKeyId, vector.materialId as MaterialId);
-    expect(hex(parsed.header)).toBe(hex(header));
-    expect(hex(authenticatedData(header, new Map(vector.context)))).toBe(vector.aad);
     expect(hex(formatCiphertext(header, parsed))).toBe(vector.blob);
   });
 });
@@ -83,6 +93,30 @@ const sealed = (length: number): { iv: Buffer; ciphertext: Buffer; tag: Buffer }
   tag: Buffer.alloc(16, 3),
 });
 
+/** The length of a DER element with this much content. */
+function measureDer(content: number): number {
+  if (content < 128) return content + 2;
+  return content < 256 ? content + 3 : content + 4;
+}
+
+/** AWS's blob is a header and a CMS EncryptedData structure for AES-GCM. */
+function measureOnAws(length: number): number {
+  const oid = measureDer(9);
+  const algorithm = measureDer(oid + measureDer(measureDer(12) + measureDer(1)));
+  const contentInfo = measureDer(oid + algorithm + measureDer(length + 27));
+  const encryptedData = measureDer(measureDer(1) + contentInfo);
+  return 58 + measureDer(oid + measureDer(encryptedData));
+}
+
+test('a plaintext of any length gives a blob that is as long as on AWS, and parses', () => {
+  expect([5, 32, 96, 256].map(measureOnAws)).toEqual([157, 184, 252, 418]);
+  const header = encodeHeader(newKmsKeyId(), newMaterialId());
+  const lengths = Array.from({ length: 4_096 }, (_, index) => index + 1);
+  const blobs = lengths.map((length) => formatCiphertext(header, sealed(length)));
+  expect(blobs.map((blob) => blob.length)).toEqual(lengths.map(measureOnAws));
+  expect(blobs.map((blob) => parseCiphertext(blob)?.ciphertext.length)).toEqual(lengths);
+});
+
 describe('parseCiphertext', () => {
   const good = formatCiphertext(encodeHeader(newKmsKeyId(), newMaterialId()), sealed(32));
 
@@ -90,29 +124,34 @@ describe('parseCiphertext', () => {
     for (const id of [newKmsKeyId(), 'mrk-0123456789abcdef0123456789abcdef' as KmsKeyId]) {
       const material = newMaterialId();
       const blob = formatCiphertext(encodeHeader(id, material), sealed(5));
-      expect(blob).toHaveLength(5 + 81);
       const parsed = parseCiphertext(new Uint8Array(blob));
       expect(parsed).toMatchObject({ keyId: id, materialId: material });
       expect(hex(parsed?.ciphertext ?? Buffer.of())).toBe(hex(sealed(5).ciphertext));
     }
   });
 
-  test('refuses every blob below the minimum size, and accepts one of that size', () => {
-    for (let length = 0; length <= 81; length += 1) {
+  test('refuses a blob that is truncated anywhere, extended or without data', () => {
+    for (let length = 0; length < good.length; length += 1) {
       expect(parseCiphertext(good.subarray(0, length))).toBeUndefined();
     }
-    expect(parseCiphertext(good.subarray(0, 82))).toBeDefined();
+    expect(parseCiphertext(Buffer.concat([good, Buffer.of(0)]))).toBeUndefined();
+    expect(parseCiphertext(formatCiphertext(good.subarray(0, 53), sealed(0)))).toBeUndefined();
   });
 
-  test('refuses another magic, another version, the reserved one, and another kind of id', () => {
+  test('refuses a change in the length or the padding', () => {
+    for (let at = 53; at < 55 + 69; at += 1) {
+      const changed = Buffer.from(good);
+      changed[at] = (changed[at] ?? 0) ^ 0x01;
+      expect(parseCiphertext(changed), `byte ${at}`).toBeUndefined();
+    }
+  });
+
+  test('refuses another magic, another version and another kind of id', () => {
     for (const at of [0, 1, 2, 3]) {
       const changed = Buffer.from(good);
       changed[at] = (changed[at] ?? 0) ^ 0x20;
       expect(parseCiphertext(changed)).toBeUndefined();
     }
-    const external = Buffer.from(good);
-    external[3] = VERSION_EXTERNAL;
-    expect(parseCiphertext(external)).toBeUndefined();
     const kind = Buffer.from(good);
     kind[4] = 3;
     expect(parseCiphertext(kind)).toBeUndefined();
@@ -120,8 +159,8 @@ describe('parseCiphertext', () => {
 
   test('refuses a blob over the size limit', () => {
     const header = encodeHeader(newKmsKeyId(), newMaterialId());
-    expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 81)))).toBeDefined();
-    expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 80)))).toBeUndefined();
+    expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 162)))).toBeDefined();
+    expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 161)))).toBeUndefined();
   });
 
   test('never throws on arbitrary bytes', () => {
