@@ -3,6 +3,7 @@ import { wipe } from '../../../core/bytes.js';
 import { deadlineIn, type Deadline } from '../../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { newHsmKeyId } from '../../../core/ids.js';
+import { completeEcPkcs8 } from '../../../core/cryptography/ec-pkcs8.js';
 import { seedBytes, seedPkcs8 } from '../../../core/cryptography/post-quantum.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { RSA_BITS } from '../../../protocol/hsm/objects.js';
@@ -136,7 +137,10 @@ async function newPair(
   const { handle, spki } = generateEc(token, curve);
   try {
     const kind = { class: 'private-key', type: 'ec', curve } as const;
-    return { pkcs8: exportKeyBytes(token, masking.wrap, handle, kind), spki };
+    const bare = exportKeyBytes(token, masking.wrap, handle, kind);
+    const pkcs8 = completeEcPkcs8(bare, spki);
+    wipe(bare);
+    return { pkcs8, spki };
   } finally {
     destroyObject(token, handle);
   }
