@@ -275,8 +275,6 @@ function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefi
 function formatAdditionalData(event: ApiCallEvent): string {
   const { answer, newBackingKeyId, refusedBreach } = event;
   const reason = event.reason ?? refusedBreach?.reason;
-  const from = answer?.['SourceKeyMaterialId'];
-  const to = answer?.['DestinationKeyMaterialId'];
   return JSON.stringify({
     reason: reason && cut(reason),
     note: event.note,
@@ -288,9 +286,8 @@ function formatAdditionalData(event: ApiCallEvent): string {
     backingKeyId: event.keyStore?.backingKeyId,
     backingKey: newBackingKeyId && JSON.stringify({ backingKeyId: newBackingKeyId }),
     keyMaterialId: answer?.['KeyMaterialId'],
-    // both or neither
-    sourceKeyMaterialId: to && from,
-    destinationKeyMaterialId: from && to,
+    sourceKeyMaterialId: answer?.['SourceKeyMaterialId'],
+    destinationKeyMaterialId: answer?.['DestinationKeyMaterialId'],
     door: event.door,
     hsm: event.hsm,
     entry: event.entry,

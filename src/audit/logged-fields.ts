@@ -49,13 +49,9 @@ const DATES: ReadonlySet<string> = new Set([
   'StartTime',
   'ValidTo',
 ]);
-const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
-/**
- * Formats a field name as CloudTrail does: KeyId becomes `keyId`, but AWSAccountId is unchanged.
- */
-const toLoggedName = (name: string): string =>
-  /^[A-Z]{2}/.test(name) ? name : name.charAt(0).toLowerCase() + name.slice(1);
+/** CloudTrail lowers only the first letter of a name, so AWSAccountId becomes `aWSAccountId`. */
+const toLoggedName = (name: string): string => name.charAt(0).toLowerCase() + name.slice(1);
 
 const LOGGED_NAMES: ReadonlyMap<string, string> = new Map(
   LOGGED_FIELDS.trim()
@@ -130,13 +126,9 @@ export function toLoggedValue(value: unknown, name = ''): unknown {
   );
 }
 
-/** CloudTrail's date format: `Aug 10, 2022, 10:38:27 PM`. */
+/** CloudTrail's date format: `2026-09-19T06:22:02Z`. */
 function formatDate(seconds: number): string {
   const date = new Date(seconds * 1_000);
   if (Number.isNaN(date.getTime())) return String(seconds);
-  const two = (value: number): string => String(value).padStart(2, '0');
-  const hour = date.getUTCHours();
-  const day = `${MONTHS[date.getUTCMonth()]} ${date.getUTCDate()}, ${date.getUTCFullYear()}`;
-  const clock = `${hour % 12 || 12}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())}`;
-  return `${day}, ${clock} ${hour < 12 ? 'AM' : 'PM'}`;
+  return date.toISOString().replace(/\.\d+Z$/, 'Z');
 }

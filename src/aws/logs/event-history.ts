@@ -28,6 +28,12 @@ interface TrailRecord {
   readonly eventSource: string;
   readonly eventName: string;
   readonly awsRegion: string;
+  readonly errorCode?: string;
+  readonly requestParameters?: { readonly keyId?: string } | null;
+  readonly responseElements?: {
+    readonly keyId?: string;
+    readonly keyMetadata?: { readonly keyId?: string; readonly arn?: string };
+  } | null;
   readonly additionalEventData?: object;
   readonly eventID: string;
   readonly readOnly: boolean;
@@ -42,9 +48,13 @@ const ATTRIBUTES = {
   EventName: ({ eventName }) => [eventName],
   ReadOnly: ({ readOnly }) => [String(readOnly)],
   Username: (record) => [getUsername(record)],
-  ResourceType: ({ resources }) => resources.map(({ ARN }) => describeResource(ARN).ResourceType),
-  ResourceName: ({ resources }) =>
-    resources.flatMap(({ ARN }) => [ARN, lastPart(ARN), parseArn(ARN)?.resource]),
+  ResourceType: (record) => listResources(record).map(({ ResourceType }) => ResourceType),
+  ResourceName: (record) =>
+    (findKeyNames(record) ?? record.resources.map(({ ARN }) => ARN)).flatMap((name) => [
+      name,
+      lastPart(name),
+      parseArn(name)?.resource,
+    ]),
   EventSource: ({ eventSource }) => [eventSource],
   AccessKeyId: ({ userIdentity }) => [userIdentity.accessKeyId],
 } satisfies Record<string, (record: TrailRecord) => (string | undefined)[]>;
@@ -92,6 +102,32 @@ function describeResource(arn: string): Resource {
   return { ResourceType, ResourceName: service === 'ec2' ? lastPart(arn) : arn };
 }
 
+/**
+ * For KMS, AWS lists a key by the names that the request and the response give it, and not by the
+ * record's `resources`. Returns undefined where no recording shows what AWS lists.
+ */
+function findKeyNames(record: TrailRecord): string[] | undefined {
+  const { eventSource, eventName, requestParameters: request, responseElements: response } = record;
+  if (eventSource !== 'kms.amazonaws.com' || record.errorCode !== undefined) return undefined;
+  const created = response?.keyMetadata;
+  const names = [request?.keyId, response?.keyId, created?.keyId, created?.arn].filter(
+    (name) => name !== undefined,
+  );
+  const hasKeyId = request?.keyId !== undefined;
+  const isRecorded = hasKeyId || created !== undefined || eventName === 'Decrypt';
+  return isRecorded ? [...new Set(names)] : undefined;
+}
+
+/** AWS was recorded to list the keys of these actions without a type. */
+const UNTYPED_ACTIONS: ReadonlySet<string> = new Set(['DescribeKey', 'Encrypt']);
+
+function listResources(record: TrailRecord): Resource[] {
+  const names = findKeyNames(record);
+  if (!names) return record.resources.map(({ ARN }) => describeResource(ARN));
+  const ResourceType = UNTYPED_ACTIONS.has(record.eventName) ? undefined : 'AWS::KMS::Key';
+  return names.map((ResourceName) => ({ ResourceType, ResourceName }));
+}
+
 /** The name of a user, or of a role's session. */
 const getUsername = ({ userIdentity: { type, arn } }: TrailRecord): string | undefined =>
   type === 'Root' ? 'root' : arn && lastPart(arn);
@@ -112,7 +148,7 @@ function describeEvent(record: TrailRecord, time: number): HistoryEvent {
     EventTime: time / 1_000,
     EventSource: record.eventSource,
     Username: getUsername(record),
-    Resources: record.resources.map(({ ARN }) => describeResource(ARN)),
+    Resources: listResources(record),
     CloudTrailEvent: JSON.stringify({ ...record, additionalEventData, sequence: undefined }),
   };
 }

@@ -35,9 +35,9 @@ test('records contain requests and responses as CloudTrail does', async () => {
     requestParameters: { tags: [{ tagKey: 'Team', tagValue: 'a' }], keySpec: 'SYMMETRIC_DEFAULT' },
     responseElements: {
       keyMetadata: {
-        AWSAccountId: ACCOUNT,
+        aWSAccountId: ACCOUNT,
         keyId: KeyId,
-        creationDate: 'Jan 15, 2027, 8:00:00 AM',
+        creationDate: '2027-01-15T08:00:00Z',
       },
     },
     readOnly: false,

@@ -13,9 +13,11 @@ import { findKey } from '../keys/key-lookup.js';
 import { currentMaterial, getVault, type HeldMaterial } from '../keys/materials.js';
 import { dryRun } from './dry-run.js';
 
+const defaults = { MessageType: 'RAW' } as const;
+
 export const SIGNATURE_ACTIONS = {
-  Sign: { scope: 'any key', states: 'use', quota: 'asymmetric', run: sign },
-  Verify: { scope: 'any key', states: 'use', quota: 'asymmetric', run: verify },
+  Sign: { scope: 'any key', states: 'use', quota: 'asymmetric', defaults, run: sign },
+  Verify: { scope: 'any key', states: 'use', quota: 'asymmetric', defaults, run: verify },
 } satisfies KmsActions;
 
 async function sign(kms: KmsContext, request: KmsRequest<'Sign'>): Promise<KmsResponse> {

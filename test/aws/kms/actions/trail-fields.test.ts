@@ -141,7 +141,7 @@ const EXPECTED_FIELDS = {
     requestParameters: { keyId: KEY, pendingWindowInDays: 30 },
     responseElements: {
       keyId: KEY,
-      deletionDate: 'Feb 14, 2027, 8:00:00 AM',
+      deletionDate: '2027-02-14T08:00:00Z',
       keyState: 'PendingDeletion',
       pendingWindowInDays: 30,
     },
