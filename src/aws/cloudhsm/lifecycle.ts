@@ -65,9 +65,10 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
       // the first cluster of an account creates CloudHSM's service-linked role
       await parts.identities?.linkService?.(account, 'cloudhsm.amazonaws.com', parts.simulated());
       if (tags) await parts.tags.add(cluster.id, tags);
-      return {
-        Cluster: await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED),
-      };
+      const whole = await describeClusterWithTags(parts, toClusterView(cluster), JUST_REQUESTED);
+      // AWS's guide shows this field, but its recorded responses lack it
+      const { SecurityGroup: _, ...early } = whole;
+      return { Cluster: parts.waits ? early : whole };
     },
   }),
   CreateHsm: action({
@@ -90,7 +91,10 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
       const view = toClusterView(cluster);
       const member = view.members.find(({ record }) => record.id === id);
       if (!member) throw new KeyspanError('CloudHsmServiceException', `HSM '${id}' was deleted.`);
-      return { Hsm: describeHsm(view.record, member, JUST_REQUESTED) };
+      const whole = describeHsm(view.record, member, JUST_REQUESTED);
+      // AWS's guide shows these fields, but its recorded responses lack them
+      const { EniId: _id, EniIp: _ip, ...early } = whole;
+      return { Hsm: parts.waits ? early : whole };
     },
   }),
   DeleteHsm: action({

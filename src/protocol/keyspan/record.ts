@@ -142,7 +142,6 @@ export interface Gap {
     | 'unlisted-notes'
     | 'unlisted-callers'
     | 'unscaled-wait'
-    | 'early-fields'
     | 'unreviewed-cluster';
   /** a home, an action, a service, a library, options, a machine or a file; empty for calls */
   readonly subject: string;

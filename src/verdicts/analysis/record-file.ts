@@ -183,7 +183,10 @@ export function readRecordFile(path: string): SavedRecord {
   if (!record || !entries[0]?.record || !entries[0].permissions)
     return refuse('is incomplete. Its disk may have been full');
   const permissions = joinPermissions(entries.flatMap((one) => one.permissions ?? []));
-  return { record, permissions, beganAtMs: entries[0].beganAtMs ?? 0, changedAtMs };
+  // a kind that only the files of 0.16 and earlier have
+  const gaps = record.gaps.filter(({ kind }) => String(kind) !== 'early-fields');
+  const { beganAtMs = 0 } = entries[0];
+  return { record: { ...record, gaps }, permissions, beganAtMs, changedAtMs };
 }
 
 export const joinPermissions = (

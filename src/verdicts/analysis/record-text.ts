@@ -94,8 +94,6 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
         line`which hides a missing wait: ${subject}. ` +
         'Start that installation with --require-waits, or judge with --no-require-waits.'
       );
-    case 'early-fields':
-      return line`Whether it reads ${subject}, which AWS may omit. Use DescribeClusters instead.`;
     case 'unreviewed-cluster':
       return 'Whether the cluster that it has initialized is sound. Run keyspan cluster review.';
   }
@@ -123,19 +121,12 @@ export function joinWaits(gaps: readonly Gap[]): Gap[] {
 }
 
 /** Lists what a reader must know, although it changes no exit code. */
-export const listRemarks = ({
-  denials,
-  gaps,
-  reminders = [],
-}: Pick<RunRecord, 'denials' | 'gaps'> & { readonly reminders?: readonly Gap[] }): Remark[] =>
+export const listRemarks = ({ denials, gaps }: Pick<RunRecord, 'denials' | 'gaps'>): Remark[] =>
   [
     { title: 'Denied by a policy', lines: denials.map(describeDenial) },
     {
       title: 'Not judged',
-      lines: gaps
-        .filter((gap) => !isFatal(gap))
-        .concat(reminders)
-        .map(describeGap),
+      lines: gaps.filter((gap) => !isFatal(gap)).map(describeGap),
     },
   ].filter(({ lines }) => lines.length > 0);
 

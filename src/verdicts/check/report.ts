@@ -1,7 +1,7 @@
 // The JSON report of a check (docs/guides/check.md). Pure.
 import { assert } from '../../core/assert.js';
 import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
-import type { Gap, RunRecord } from '../../protocol/keyspan/record.js';
+import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
 import type { Expectations } from '../analysis/evidence.js';
@@ -13,8 +13,6 @@ export interface WholeReport
     Omit<CheckReport & RequestReport, Lists>,
     Record<Lists, readonly AnyFinding[]>,
     Pick<RunRecord, 'selection' | 'running' | 'denials' | 'gaps'> {
-  /** gaps that no option closes. They are apart, so that a script can require `gaps` to be empty */
-  readonly reminders?: readonly Gap[];
   readonly waste: readonly WasteNote[];
   /** false if notes about waste may be missing */
   readonly coversWaste: boolean;
@@ -37,9 +35,7 @@ export function toReport(
   record: RunRecord,
   { expectErrors }: Pick<Expectations, 'expectErrors'> = {},
 ): WholeReport {
-  const { calls, selection, running, denials } = record;
-  const reminders = record.gaps.filter(({ kind }) => kind === 'early-fields');
-  const gaps = record.gaps.filter((gap) => !reminders.includes(gap));
+  const { calls, selection, running, denials, gaps } = record;
   const requests = expectErrors ? excuseMissingWaits(record.requests) : record.requests;
   assert(calls, "a check's record has its calls");
   return {
@@ -56,6 +52,5 @@ export function toReport(
     running,
     denials,
     gaps,
-    ...(reminders.length > 0 && { reminders }),
   };
 }

@@ -237,16 +237,10 @@ export class Recording {
       ...listBypasses((this.#role ?? this.#noRole).others.counts),
       ...this.#requests.gaps,
       ...(this.#plan.requiresWaits ? listUnscaledWaits(slowSteps, config) : []),
-      ...(this.#check ? listRunbookGaps(slowSteps, config) : []),
+      ...(this.#check ? listUnreviewedClusters(slowSteps) : []),
     ];
   }
 }
-
-/** AWS's guide shows these fields, but recordings of its responses lack them. */
-const EARLY_FIELDS = {
-  'cloudhsm:CreateCluster': "CreateCluster's SecurityGroup",
-  'cloudhsm:CreateHsm': "CreateHsm's EniIp or EniId",
-};
 
 /** Keyspan does not guess whether a script has waited: only steps that take time show that. */
 function listUnscaledWaits(
@@ -257,20 +251,9 @@ function listUnscaledWaits(
   return [...steps].map(([subject, count]) => ({ kind: 'unscaled-wait', subject, count }));
 }
 
-function listRunbookGaps(
-  steps: ReadonlyMap<string, number>,
-  config: RecordingParts['config'],
-): Gap[] {
-  const fields = config.requireWaits ? Object.entries(EARLY_FIELDS) : [];
+function listUnreviewedClusters(steps: ReadonlyMap<string, number>): Gap[] {
   const count = steps.get('cloudhsm:InitializeCluster') ?? 0;
-  return [
-    ...fields.map(([action, subject]): Gap => ({
-      kind: 'early-fields',
-      subject,
-      count: steps.get(action) ?? 0,
-    })),
-    { kind: 'unreviewed-cluster', subject: '', count },
-  ];
+  return [{ kind: 'unreviewed-cluster', subject: '', count }];
 }
 
 const listBypasses = (callers: CallerCounts): Gap[] =>

@@ -63,6 +63,20 @@ test('only reads that ask about a cluster count, and one is not a wait', async (
   expect(await twice(() => readState(id, { states: ['DELETED'] }))).toEqual([undefined, 'DELETED']);
 });
 
+test("only DescribeClusters shows a new cluster's security group and a new HSM's interface", async () => {
+  const cluster = await account.create();
+  const { ClusterId: id = '' } = cluster;
+  expect(cluster).not.toHaveProperty('SecurityGroup');
+  await twice(() => readState(id));
+  const fields = Object.keys(await account.createHsm(id));
+  expect(fields.filter((field) => field.startsWith('Eni'))).toEqual([]);
+  const { Clusters } = await cloudHsm.describeClusters({ Filters: { clusterIds: [id] } });
+  const known = expect.any(String) as string;
+  expect(Clusters).toMatchObject([
+    { SecurityGroup: known, Hsms: [{ EniId: known, EniIp: known }] },
+  ]);
+});
+
 test("a step ends after AWS's duration, even if nobody asks", async () => {
   const { ClusterId: id = '' } = await account.create();
   await shell('keyspan clock advance 2m');

@@ -49,8 +49,6 @@ test('the tutorial passes the check as the role operator, as printed', async () 
     const [useEverydayHome, ...commands] = script.split('\n');
     const printed = await rehearse([...commands, namesNewCluster].join('\n'), useEverydayHome);
     expect(printed).toContain('AWS check: no findings');
-    expect(printed).toContain("Whether it reads CreateCluster's SecurityGroup");
-    expect(printed).toContain("Whether it reads CreateHsm's EniIp or EniId");
     return printed;
   });
 }, 800_000);

@@ -19,7 +19,7 @@ vi.mock('node:fs', async (load) => {
 });
 
 const content = {
-  record: { version: 1 },
+  record: { version: 1, gaps: [] },
   permissions: { uses: [], isTruncated: false, hasUploads: false },
 };
 
@@ -50,4 +50,11 @@ test('a full disk empties the record, and does not get it again with each reques
   expect(() => readRecordFile(path)).toThrow('incomplete');
   file.finish(content.record);
   expect(readRecordFile(path)).toMatchObject(content);
+});
+
+test('a gap that only an earlier release wrote is left out', () => {
+  const { file, path } = begin(temporaryDirectory());
+  const kept = { kind: 'unreviewed-cluster', subject: '', count: 1 };
+  file.finish({ ...content.record, gaps: [{ ...kept, kind: 'early-fields' }, kept] });
+  expect(readRecordFile(path).record.gaps).toEqual([kept]);
 });

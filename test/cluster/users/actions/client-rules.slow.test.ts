@@ -113,14 +113,3 @@ test("options that AWS lacks, and a logged-in user's new password, get notes", a
     { rule: 'logged-in-user', subject: expect.stringContaining('password'), count: 1 },
   ]);
 });
-
-test('a reminder of fields that AWS may omit fails nothing, and fits into a baseline', async () => {
-  const options = '--hsms 1 --require-waits';
-  const script = `keyspan check ${options} --report out -- node -e "$JOIN" 2>&1
-    keyspan check ${options} --baseline out -- node -e "$JOIN"
-    jq -c '[.gaps, .notes, .reminders[].kind]' out`;
-  const env = { ...withoutNpm(), KEYSPAN_HOME: '', JOIN };
-  const output = await outputIn(temporaryDirectory(), ['bash', '-ec', script], env);
-  expect(output).toContain("Whether it reads CreateHsm's EniIp or EniId");
-  expect(output).toContain('[[],[],"early-fields"]');
-});
