@@ -7,6 +7,13 @@ import { readServiceRoleNames } from './service-role-names.js';
 const POLICIES: Readonly<Record<string, readonly string[]>> = {
   'cloudhsm.amazonaws.com': ['CloudHSMServiceRolePolicy'],
   'cks.kms.amazonaws.com': ['AWSKeyManagementServiceCustomKeyStoresServiceRolePolicy'],
+  'mrk.kms.amazonaws.com': ['AWSKeyManagementServiceMultiRegionKeysServiceRolePolicy'],
+};
+
+/** Only those that a recording of AWS shows. */
+const DESCRIPTIONS: Readonly<Record<string, string>> = {
+  'mrk.kms.amazonaws.com':
+    'Enables access to AWS services and resources required for AWS KMS Multi-Region Keys',
 };
 
 /** The beginning of the ARNs of the policies that only service-linked roles can have. */
@@ -39,6 +46,7 @@ export const newServiceRole = (
   account,
   name: serviceRoleName(service),
   path: serviceRolePath(service),
+  ...(DESCRIPTIONS[service] !== undefined && { description: DESCRIPTIONS[service] }),
   createdAt,
   tags: [],
   policies: [],

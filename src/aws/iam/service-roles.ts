@@ -102,7 +102,9 @@ export const SERVICE_ROLE_ACTIONS: IamActions = {
         .find((one) => one.id === id);
       if (!task) throw noSuchEntity(`Cannot find the deletion task ${id}.`);
       if (task.usedBy.length === 0) return { Status: 'SUCCEEDED' };
-      const Reason = 'The role is in use. Delete the resources that use it first.';
+      const Reason = role.path.endsWith('/mrk.kms.amazonaws.com/')
+        ? 'Account owns one or more multi-Region keys'
+        : 'The role is in use. Delete the resources that use it first.';
       return { Status: 'FAILED', Reason: { Reason, RoleUsageList: groupByRegion(task.usedBy) } };
     },
   }),

@@ -17,6 +17,7 @@ export function findServiceResources(
       .filter((store) => store.account === account && store.place.type === 'AWS_CLOUDHSM')
       .map(({ region, id }) => formatArn('kms', region, account, `custom-key-store/${id}`));
   }
+  if (service === 'mrk.kms.amazonaws.com') return kms.inventory.listMultiRegionArns(account);
   if (service !== 'cloudhsm.amazonaws.com') return [];
   return hsms.control
     .present()

@@ -96,6 +96,14 @@ export class KeyInventory {
       );
   }
 
+  /** The ARNs of an account's multi-Region keys, including those that are pending deletion. */
+  listMultiRegionArns(account: string): string[] {
+    return this.#records
+      .allKeys()
+      .filter((key) => key.multiRegion && key.account === account)
+      .map(({ arn }) => arn);
+  }
+
   /** The names of a key's aliases; none if the ARN is not that of an existing key. */
   listAliases(arn: string): string[] {
     const key = this.findByArn(arn);
