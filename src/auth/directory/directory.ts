@@ -146,6 +146,13 @@ export class Directory implements Identities, AsyncDisposable {
     return user && iamArn('user', user);
   }
 
+  findArnById(id: string): string | undefined {
+    const users = this.#records(KEYSPACE.iamAllUsers, 'user');
+    const roles = this.#records(KEYSPACE.iamAllRoles, 'role');
+    const found = [...users, ...roles].find((principal) => principal.id === id);
+    return found && iamArn(found.kind, found);
+  }
+
   findNamesake({ type, account, arn, names }: Principal): string | undefined {
     const name = lastPart(names.at(-1) ?? arn);
     const found = type === 'User' ? this.user(account, name) : this.role(account, name);

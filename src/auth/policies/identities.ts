@@ -57,6 +57,8 @@ export interface Identities extends Enforcer {
   of(principal: Principal): IamIdentity;
   /** The current ARN of the user who has this unique id. */
   findUserArn?(account: string, id: string): string | undefined;
+  /** The user or role that has this unique id, in any account. */
+  findArnById?(id: string): string | undefined;
   /** The ARN of the user or role that has this name, whatever its path and letter case. */
   findNamesake?(principal: Principal): string | undefined;
   /** Whether someone has created users or roles in an account. */

@@ -15,6 +15,7 @@ import { readServicePrincipal } from './service-principals.js';
 const RULE_BY_PLACE = {
   'key policy': 'key-policy-principal',
   grant: 'grant-principal',
+  'grant filter': 'grant-principal',
   'trust policy': 'trust-policy-principal',
   'bucket policy': 'bucket-policy-principal',
 } as const;

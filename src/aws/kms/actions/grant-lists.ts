@@ -2,13 +2,19 @@ import { parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import { showPrincipal } from '../../../auth/rules/recreated-principals.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { authorizeAccount, findAuthorized } from '../access/authorize.js';
 import type { StoredGrant } from '../records/grant-records.js';
 import { describeConstraints } from '../grants/grant-constraints.js';
 import type { PathRange } from '../grants/grant-index.js';
-import { comparablePrincipal, readGrantPrincipal } from '../grants/grant-terms.js';
+import {
+  comparablePrincipal,
+  invalidGrantPrincipal,
+  readGrantPrincipal,
+} from '../grants/grant-terms.js';
+import { isUniqueId, resolveUniqueId } from '../grants/unique-ids.js';
 import { findGrant } from './grants.js';
 import { invalid } from '../formats/key-spec.js';
 import { paginate, readMarker } from '../keys/pagination.js';
@@ -33,7 +39,9 @@ async function listGrants(
     throw invalid('You can specify either GranteePrincipal or GranteeServicePrincipal.');
   }
   if (GranteeServicePrincipal !== undefined) throw servicesOnly('GranteeServicePrincipal');
-  const grantee = GranteePrincipal && readGrantPrincipal(GranteePrincipal);
+  const grantee =
+    GranteePrincipal && readGrantPrincipal(resolveUniqueId(kms.identities, GranteePrincipal));
+  if (grantee) checkFilter(kms, request, grantee);
   const after = readMarker(Marker);
   const size = Math.min(Limit, LIMITS.kms_page_max);
   const found =
@@ -42,6 +50,12 @@ async function listGrants(
       : grantById(kms, key, GrantId).filter((grant) => isGrantee(grant, grantee));
   const { items, fields } = paginate(found, size, (grant) => grant.id);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
+}
+
+/** @throws InvalidArnException for a missing user or role, if the rule is enforced */
+function checkFilter({ identities }: KmsContext, request: KmsRequest, name: string): void {
+  const named = { place: 'grant filter', names: [name], refuse: invalidGrantPrincipal } as const;
+  checkPrincipals(identities, request, named);
 }
 
 /** @throws InvalidGrantIdException */
@@ -117,12 +131,17 @@ async function listRetirableGrants(
     throw invalid('You must specify either RetiringPrincipal or RetiringServicePrincipal.');
   }
   if (RetiringPrincipal === undefined) throw servicesOnly('RetiringServicePrincipal');
-  const principal = readGrantPrincipal(RetiringPrincipal);
+  const name = resolveUniqueId(kms.identities, RetiringPrincipal);
+  if (isUniqueId(name)) {
+    throw new KeyspanError('NotFoundException', `Retiring principal ${name} could not be found`);
+  }
+  const principal = readGrantPrincipal(name);
   authorizeAccount(kms, request, principal);
   if (parseArn(principal)?.account !== caller.principal.account) {
     const message = `The retiring principal is not in your account: ${principal}`;
     throw new KeyspanError('InvalidArnException', message);
   }
+  checkFilter(kms, request, principal);
   const after = readMarker(Marker);
   const size = Math.min(Limit, LIMITS.kms_page_max);
   const listPaths = (range: PathRange): string[] =>

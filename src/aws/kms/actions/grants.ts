@@ -20,9 +20,9 @@ import { dryRun } from './dry-run.js';
 import { hasEnded, mayRetire, requireRetirable } from '../access/grant-access.js';
 import {
   addGrant,
+  addSuccessor,
   digestGrantTerms,
   endGrant,
-  rebindGrant,
   removeGrant,
   type GrantTerms,
   type StoredGrant,
@@ -35,6 +35,7 @@ import {
   readTerms,
   requireGrantable,
 } from '../grants/grant-terms.js';
+import { resolveUniqueId } from '../grants/unique-ids.js';
 import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
@@ -55,13 +56,20 @@ export const GRANT_ACTIONS = {
   RetireGrant: { scope: 'any key', states: 'any', quota: 50, run: retireGrant },
 } satisfies KmsActions;
 
-/** Returns the existing grant if one has the same name and terms. */
+/**
+ * Returns the existing grant if one has the same name and terms. As on AWS, a principal that was
+ * deleted and created again gets a new grant.
+ */
 async function createGrant(
   kms: KmsContext,
   request: KmsRequest<'CreateGrant'>,
 ): Promise<KmsResponse> {
   const { caller, params, call } = request;
-  const terms = readTerms(params);
+  const resolve = (name: string | undefined): string | undefined =>
+    name && resolveUniqueId(kms.identities, name);
+  const GranteePrincipal = resolve(params.GranteePrincipal);
+  const RetiringPrincipal = resolve(params.RetiringPrincipal);
+  const terms = readTerms({ ...params, GranteePrincipal, RetiringPrincipal });
   const key = findKeyById(kms.records, request, params.KeyId);
   const encryptionContext = getConstraintContext(terms);
   const keys = (): ReturnType<typeof conditionKeys> => conditionKeys(terms);
@@ -69,19 +77,20 @@ async function createGrant(
   requireState(key, request.rules);
   requireGrantable(key, terms);
   noteGrantContext(request, encryptionContext ?? []);
-  const names = [params.GranteePrincipal ?? [], params.RetiringPrincipal ?? []].flat();
+  const names = [GranteePrincipal ?? [], RetiringPrincipal ?? []].flat();
   checkPrincipals(kms.identities, request, {
     place: 'grant',
     names,
     refuse: invalidGrantPrincipal,
   });
-  const known = findDuplicate(kms, key, terms);
+  const namesakes = findNamesakes(kms, key, terms);
+  const known = namesakes.find((grant) => !isOrphaned(kms, grant));
   const id = newGrantId();
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id);
   const counted = grantQuota(kms, key, path);
   if (!known) requireQuota(counted);
   if (params.DryRun) throw dryRun();
-  if (known) return await repeatGrant(kms, call, known, names);
+  if (known) return grantResponse(kms, known.path);
   const principalIds = bindPrincipals(kms.identities, names);
   const createdAt = simulatedSeconds(kms.clock);
   const rewoundMs = kms.clock.rewound();
@@ -94,27 +103,18 @@ async function createGrant(
     createdAt,
     ...(kms.grantDelayMs > 0 && rewoundMs > 0 && { rewoundMs }),
   };
-  const part = joinParts(addGrant(key, grant), ...endedGrantRemovals(kms, key), keyUnchanged(key));
+  const [orphan] = namesakes;
+  const addition = orphan ? addSuccessor(orphan, grant) : addGrant(key, grant);
+  const part = joinParts(addition, ...endedGrantRemovals(kms, key), keyUnchanged(key));
   await kms.records.quotas.add(counted, (turn) =>
     kms.records.change(call, joinParts(part, turn), { path }),
   );
   return grantResponse(kms, path);
 }
 
-/** Creating a grant again gives a recreated principal its access back. */
-async function repeatGrant(
-  kms: KmsContext,
-  call: Call,
-  grant: StoredGrant,
-  names: readonly string[],
-): Promise<KmsResponse> {
-  const { identities, records } = kms;
-  const { path, principalIds } = grant;
-  if (names.some((name) => findOrphanedId(identities, principalIds, name))) {
-    await records.change(call, rebindGrant(grant, bindPrincipals(identities, names)), { path });
-  }
-  return grantResponse(kms, path);
-}
+/** Whether a grant is bound to a user or role that has been deleted since. */
+const isOrphaned = ({ identities }: KmsContext, { principalIds = [] }: StoredGrant): boolean =>
+  principalIds.some(([arn]) => findOrphanedId(identities, principalIds, arn) !== undefined);
 
 /** @param path store path of the grant */
 const grantResponse = (
@@ -125,13 +125,9 @@ const grantResponse = (
   GrantToken: grantTokens.issue(path),
 });
 
-function findDuplicate(
-  kms: KmsContext,
-  key: StoredKey,
-  terms: GrantTerms,
-): StoredGrant | undefined {
+function findNamesakes(kms: KmsContext, key: StoredKey, terms: GrantTerms): StoredGrant[] {
   const digest = digestGrantTerms(terms);
-  return digest === undefined ? undefined : kms.records.grants.findByDigest(key, digest);
+  return digest === undefined ? [] : kms.records.grants.listByDigest(key, digest);
 }
 
 /** The quota of grants per key. */

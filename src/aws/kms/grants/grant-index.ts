@@ -267,13 +267,11 @@ export class GrantReader {
     }
   }
 
-  /** The grant with the same name and terms. */
-  findByDigest(key: KeyLocation, digest: string): StoredGrant | undefined {
+  /** The grants with the same name and terms. All but one are bound to a deleted principal. */
+  listByDigest(key: KeyLocation, digest: string): StoredGrant[] {
     const files = this.#index.of(key)?.files(this.#read);
-    for (const grant of this.#readGrants(files?.of(byDigest(digest)) ?? [])) {
-      if (grant.endedAt === undefined) return grant;
-    }
-    return undefined;
+    const grants = [...this.#readGrants(files?.of(byDigest(digest)) ?? [])];
+    return grants.filter(({ endedAt }) => endedAt === undefined);
   }
 
   /** Grants that were revoked or retired but are not deleted yet. */

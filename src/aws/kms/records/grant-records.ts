@@ -20,7 +20,7 @@ import { GRANT_OPERATIONS } from '../../../protocol/aws/kms-fields.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue, pickFields } from '../../../store/value.js';
-import { principalIdsSchema, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
+import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
 
 /** The stored records of grants, and their parsed versions in the cache. */
 const GRANT_VERSION = 3;
@@ -159,11 +159,23 @@ export function addGrant(at: KeyOfGrant, grant: GrantRecord): CommitPart {
   };
 }
 
-/** The part of a commit that binds a grant to other unique ids. */
-export const rebindGrant = (grant: StoredGrant, principalIds?: PrincipalIds): CommitPart => ({
-  compares: [{ key: grant.path, modRevision: grant.modRevision }],
-  writes: [{ op: 'put', key: grant.path, value: encodeGrant({ ...grant, principalIds }) }],
-});
+/**
+ * The part of a commit that creates a grant with the same name and terms as an older one, which
+ * stays. Writing the older one again lets only one of several concurrent requests succeed.
+ */
+export function addSuccessor(older: StoredGrant, grant: GrantRecord): CommitPart {
+  const path = KEYSPACE.kmsGrant(older.account, older.region, grant.key, grant.id);
+  return {
+    compares: [
+      { key: path, modRevision: null },
+      { key: older.path, modRevision: older.modRevision },
+    ],
+    writes: [
+      { op: 'put', key: path, value: encodeGrant(grant) },
+      { op: 'put', key: older.path, value: encodeGrant(older) },
+    ],
+  };
+}
 
 /** The part of a commit that deletes a grant: one compare, at most two writes. */
 export function removeGrant(grant: StoredGrant): CommitPart {

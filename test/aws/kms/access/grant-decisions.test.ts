@@ -54,7 +54,7 @@ test.each([
     expect(await describeKey()).toBe(outcome);
     expect(await attempt('RetireGrant', { GrantToken })).toBe(outcome);
     const repeated = await grant({ Name: 'named', RetiringPrincipal: ROOT.principal.arn });
-    expect(repeated.GrantId).toBe(named.GrantId);
+    expect(repeated.GrantId).not.toBe(named.GrantId);
     expect(await describeKey()).toBe('done');
     const renewed = await grant(retirable);
     expect(await attempt('RetireGrant', { GrantToken: renewed.GrantToken })).toBe('done');
