@@ -19,7 +19,7 @@ import { sample } from '../support/sample.js';
 let scene: FaultScene;
 useFaultScene((made) => (scene = made), 2, { faults: true });
 
-const WRAPPING = { WrappingAlgorithm: 'RSA_AES_KEY_WRAP_SHA_256', WrappingKeySpec: 'RSA_2048' };
+const WRAPPING = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
 const FOREVER = { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' };
 
 async function call(action: string, params: object, options = {}): Promise<unknown> {

@@ -61,6 +61,7 @@ async function fetchAlgorithms(
     const errorText = `${Arn} key usage is ${KeyUsage} which is not valid for Sign.`;
     throw new KeyspanError('InvalidKeyUsageException', errorText);
   }
+  if (SigningAlgorithms.includes(PURE_ED25519)) return [PURE_ED25519, PREHASHED_ED25519];
   return SigningAlgorithms.includes(DEFAULT_FOR_RSA) ? [DEFAULT_FOR_RSA] : [first, ...others];
 }
 

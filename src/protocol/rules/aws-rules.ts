@@ -36,7 +36,7 @@ const CERTAIN_RULES = {
     problem: 'KMS refuses a grant for a user or role that does not exist',
     error: 'InvalidArnException',
     source:
-      `${issue('hashicorp/terraform-provider-aws', 3038)}. ` +
+      `${issue('hashicorp/terraform-provider-aws', 3038)}, and recordings of AWS. ` +
       "The rule is inferred for a grant's retiring principal",
   },
   'trust-policy-principal': {
@@ -60,7 +60,7 @@ const CERTAIN_RULES = {
     error: 'AccessDeniedException or AccessDenied',
     reason: 'AWS binds policies and grants to a unique id, and a recreated principal gets a new id',
     advice: 'After you recreate the user or role, save the policy again or create the grant again.',
-    source: issue('Nike-Inc/cerberus', 25),
+    source: `${issue('Nike-Inc/cerberus', 25)}. Recordings of AWS confirm the rule for grants`,
   },
   'deleted-principal': {
     kind: 'principal',
@@ -231,6 +231,15 @@ const CERTAIN_RULES = {
     advice: 'Generate a new RSA key with two primes, which is the default in OpenSSL.',
     source: 'KMS guide, "Requirements for imported key material". The error code is inferred',
   },
+  'impossible-replica': {
+    kind: 'request',
+    title: 'a replica in another partition, or in a region that does not exist',
+    problem: 'KMS refuses to replicate a key to this region',
+    error: 'ValidationException',
+    reason: 'AWS replicates a key only to the other regions of its partition',
+    advice: "Check the region's spelling, and choose a region of the key's partition.",
+    source: 'recordings of AWS',
+  },
   'missing-wait': {
     kind: 'request',
     title: 'a request that was sent before a slow operation finished, and never succeeded',
@@ -260,7 +269,9 @@ const CERTAIN_RULES = {
     advice:
       'For a key without a quorum, omit both options that set its quorum values. For a key with ' +
       'a quorum, use values from 2 to 8.',
-    source: 'CloudHSM guide, which says that quorum values range from 2 to 8',
+    source:
+      'CloudHSM guide, which says that quorum values range from 2 to 8. The rule is only ' +
+      'inferred if both values are 0',
   },
   'enforcement-login': {
     ...CLIENT,

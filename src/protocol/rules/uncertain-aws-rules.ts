@@ -173,12 +173,29 @@ export const UNCERTAIN_AWS_RULES = {
   'replica-region': {
     kind: 'request',
     outcome,
-    title: 'a replica in a region that is unknown, needs an opt-in, or is in another partition',
+    title: 'a replica in a region that needs an opt-in',
     problem: 'KMS may refuse to replicate a key to this region',
-    reason: 'AWS replicates keys only to the enabled regions of the same partition',
-    advice:
-      "Choose a region of the key's partition, and make sure that your account has enabled it.",
+    reason: 'AWS replicates keys only to the regions that your account has enabled',
+    advice: 'Make sure that your account has enabled the region.',
     source: 'KMS API reference, ReplicateKey',
+  },
+  'ml-dsa-import': {
+    kind: 'request',
+    outcome,
+    title: 'an ML-DSA key for imported material',
+    problem: 'KMS may refuse to create an ML-DSA key for imported material',
+    reason: 'AWS refused such a key in September 2026, although its API reference allows it',
+    advice: 'Try CreateKey on AWS before you depend on importing an ML-DSA key.',
+    source: 'a recording of AWS',
+  },
+  'ed25519-wrapping': {
+    kind: 'request',
+    outcome,
+    title: 'Ed25519 material that is wrapped with RSA-OAEP and a key of 2,048 bits',
+    problem: 'KMS may refuse this way of wrapping Ed25519 material',
+    reason: 'AWS refused this combination in September 2026, although its API reference allows it',
+    advice: 'Set WrappingKeySpec to RSA_3072 or RSA_4096.',
+    source: 'a recording of AWS',
   },
   'unknown-region': {
     kind: 'request',

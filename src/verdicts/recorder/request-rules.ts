@@ -4,12 +4,16 @@ import type { ApiCallEvent } from '../../audit/api-call.js';
 import { findAwsPartition, getAwsPartition } from '../../core/arn.js';
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 
-const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
-  isEnabledRegion(to) && findAwsPartition(from) === findAwsPartition(to);
+const needsOptIn = (region: string): boolean => isKnownRegion(region) && !isEnabledRegion(region);
 
 export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Iterable<AwsBreach> {
   const { region } = caller;
-  const { ReplicaRegion: replica, KeyStorePassword: password } = params;
+  const {
+    ReplicaRegion: replica,
+    KeyStorePassword: password,
+    KeySpec: spec,
+    Origin: origin,
+  } = params;
   if (!isKnownRegion(region)) {
     yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
   }
@@ -17,8 +21,14 @@ export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Itera
     const subject = `a request to ${region}, which is not in the partition ${getAwsPartition()}`;
     yield { rule: 'region-partition', subject };
   }
-  if (typeof replica === 'string' && !canReplicate({ from: region, to: replica })) {
+  if (typeof replica === 'string' && needsOptIn(replica)) {
     yield { rule: 'replica-region', subject: `replicating a key from ${region} to ${replica}` };
+  }
+  if (origin === 'EXTERNAL' && typeof spec === 'string' && spec.startsWith('ML_DSA_')) {
+    yield {
+      rule: 'ml-dsa-import',
+      subject: `creating a key of spec ${spec} for imported material`,
+    };
   }
   if (typeof password === 'string' && /[^A-Za-z0-9]/.test(password)) {
     yield { rule: 'kmsuser-password', subject: 'a kmsuser password with punctuation' };

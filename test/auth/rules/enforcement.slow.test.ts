@@ -130,13 +130,6 @@ const UNCERTAINTIES: [AwsRuleId, Story][] = [
     ({ root, app }) =>
       root.permit('app', allow('kms:*', when('aws:PrincipalArn', toStandard(app)))),
   ],
-  [
-    'replica-region',
-    async ({ root }) => {
-      const KeyId = await root.createKey({ MultiRegion: true });
-      await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
-    },
-  ],
   ['region-partition', ({ root }) => root.in('cn-north-1').kms('ListKeys', {})],
   ['unknown-region', ({ root }) => root.in('us-gov-north-9').kms('ListKeys', {})],
 ];

@@ -65,8 +65,12 @@ test('the audit log explains mistakes with an RSA key', async () => {
     const decrypt = { KeyId: key, EncryptionAlgorithm: algorithm, CiphertextBlob };
     const from = { SourceKeyId: key, SourceEncryptionAlgorithm: algorithm, CiphertextBlob };
     const to = { DestinationKeyId: KeyId, DestinationEncryptionAlgorithm: OAEP };
-    expect(await at.refused('Decrypt', decrypt)).toBe('InvalidCiphertextException: ');
-    expect(await at.refused('ReEncrypt', { ...from, ...to })).toBe('InvalidCiphertextException: ');
+    const lacksKey = key === undefined && algorithm === OAEP;
+    const error = lacksKey
+      ? 'ValidationException: KeyId must not be null'
+      : 'InvalidCiphertextException: ';
+    expect(await at.refused('Decrypt', decrypt)).toBe(error);
+    expect(await at.refused('ReEncrypt', { ...from, ...to })).toBe(error);
   }
   expect(await at.refused('GenerateDataKey', { KeyId, NumberOfBytes: 1 })).toBe(
     'InvalidKeyUsageException: You cannot generate a data key with an asymmetric CMK',

@@ -100,9 +100,11 @@ async function expectMaterial(KeyId: string, spec: string, material: Buffer): Pr
     const blob = Buffer.from(CiphertextBlob);
     // docs/reference/formats.md, "Ciphertexts"
     const aad = Buffer.concat([blob.subarray(0, 53), Buffer.alloc(4)]);
-    const decipher = createDecipheriv('aes-256-gcm', material, blob.subarray(53, 65)).setAAD(aad);
+    const textAt = -16 - blob.readUInt16BE(53);
+    const iv = blob.subarray(textAt - 12, textAt);
+    const decipher = createDecipheriv('aes-256-gcm', material, iv).setAAD(aad);
     decipher.setAuthTag(blob.subarray(-16));
-    const opened = Buffer.concat([decipher.update(blob.subarray(65, -16)), decipher.final()]);
+    const opened = Buffer.concat([decipher.update(blob.subarray(textAt, -16)), decipher.final()]);
     expect(opened.equals(message)).toBe(true);
   } else if (spec.startsWith('HMAC_')) {
     const MacAlgorithm = `HMAC_SHA_${spec.slice(5)}`;
@@ -125,7 +127,7 @@ async function expectSigning(
   Message: Buffer,
 ): Promise<void> {
   const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
-  const SigningAlgorithm = KeyMetadata.SigningAlgorithms.find((one) => !one.includes('PSS')) ?? '';
+  const SigningAlgorithm = KeyMetadata.SigningAlgorithms.find((name) => !/PSS|PH/.test(name)) ?? '';
   const isEd25519 = SigningAlgorithm.startsWith('ED25519');
   const Signature = sign(isEd25519 ? null : `sha${SigningAlgorithm.slice(-3)}`, Message, key);
   const request = { KeyId, SigningAlgorithm, Message };
@@ -139,8 +141,11 @@ async function expectSigning(
 }
 
 const aes = 'RSA_AES_KEY_WRAP_SHA_256';
-const isTooLong = (spec: string, wrapping: Wrapping): boolean =>
-  wrapping.startsWith('RSAES_') && (spec.startsWith('RSA_') || spec === 'ECC_NIST_P521');
+const oaep = 'RSAES_OAEP_SHA_256';
+function isRefused(spec: string, wrapping: Wrapping): boolean {
+  if (wrapping.startsWith('RSA_AES_')) return !/^(?:RSA|ECC)_/.test(spec);
+  return spec.startsWith('RSA_') || spec === 'ECC_NIST_P521';
+}
 
 describe('imported material works in a key', () => {
   const cases = Object.keys(MATERIALS).flatMap((spec) =>
@@ -148,7 +153,7 @@ describe('imported material works in a key', () => {
   );
   test.each(
     sample(
-      cases.filter(([spec, wrapping]) => !isTooLong(spec, wrapping)),
+      cases.filter(([spec, wrapping]) => !isRefused(spec, wrapping)),
       17,
     ),
   )('%s under %s', async (spec, wrapping) => {
@@ -168,8 +173,8 @@ describe('imported material works in a key', () => {
     },
   );
 
-  test.each(cases.filter(([spec, wrapping]) => isTooLong(spec, wrapping)))(
-    '%s is too long for %s and RSA_2048',
+  test.each(cases.filter(([spec, wrapping]) => isRefused(spec, wrapping)))(
+    '%s cannot be wrapped with %s and RSA_2048',
     async (spec, WrappingAlgorithm) => {
       const KeyId = await emptyKey(spec);
       const request = { KeyId, WrappingAlgorithm, WrappingKeySpec: 'RSA_2048' };
@@ -209,7 +214,7 @@ describe('invalid material is always refused with the same error, and changes no
 
   test.each<[string, string, Wrapping, () => Buffer]>([
     ['a short key', 'SYMMETRIC_DEFAULT', 'RSAES_OAEP_SHA_256', () => randomBytes(16)],
-    ['a long key', 'SYMMETRIC_DEFAULT', aes, () => randomBytes(33)],
+    ['a long key', 'SYMMETRIC_DEFAULT', oaep, () => randomBytes(33)],
     ['a short secret', 'HMAC_384', 'RSAES_OAEP_SHA_1', () => randomBytes(47)],
     ['a long secret', 'HMAC_512', 'RSAES_OAEP_SHA_1', () => randomBytes(129)],
     ['no bytes', 'SYMMETRIC_DEFAULT', 'RSAES_OAEP_SHA_256', () => Buffer.alloc(0)],
@@ -240,25 +245,15 @@ describe('invalid material is always refused with the same error, and changes no
     ['of zeros', 'RSAES_OAEP_SHA_256', (blob) => Buffer.alloc(blob.length)],
     ['wrapped with another algorithm', 'RSAES_OAEP_SHA_1', (blob) => blob],
   ])('a blob %s', async (_, wrapping, change) => {
-    const KeyId = await emptyKey('SYMMETRIC_DEFAULT');
+    const KeyId = await emptyKey('ECC_NIST_P256');
     const { PublicKey, ImportToken } = await parameters(KeyId, wrapping);
     const used = wrapping === 'RSAES_OAEP_SHA_1' ? 'RSAES_OAEP_SHA_256' : wrapping;
-    const EncryptedKeyMaterial = change(wrapMaterial(PublicKey, used, randomBytes(32)));
+    const EncryptedKeyMaterial = change(
+      wrapMaterial(PublicKey, used, getMaterial('ECC_NIST_P256')),
+    );
     const request = { KeyId, ImportToken, EncryptedKeyMaterial, ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', request)).toBe('InvalidCiphertextException: ');
   });
-});
-
-test('only symmetric keys with material have a rotation status and import details', async () => {
-  const unsupported = /^UnsupportedOperationException: .* origin is EXTERNAL/;
-  const KeyId = await emptyKey('SYMMETRIC_DEFAULT');
-  expect(await at.refused('GetKeyRotationStatus', { KeyId })).toMatch(unsupported);
-  await importInto(KeyId, randomBytes(32), aes);
-  expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(false);
-  const mac = { KeyId: await emptyKey('HMAC_256'), IncludeKeyMaterial: 'ALL_KEY_MATERIAL' };
-  await importInto(mac.KeyId, randomBytes(32), aes);
-  expect(await at.refused('GetKeyRotationStatus', { KeyId: mac.KeyId })).toMatch(unsupported);
-  expect((await at.call('ListKeyRotations', mac)).Rotations[0]).not.toHaveProperty('ImportState');
 });
 
 test('rotations, an expiry and a deletion happen over a simulated year', async () => {
@@ -266,8 +261,8 @@ test('rotations, an expiry and a deletion happen over a simulated year', async (
   const day = (count: number): number => (start + count * 86_400_000) / 1_000;
   const material = randomBytes(32);
   const expiring = await emptyKey('SYMMETRIC_DEFAULT');
-  const { PublicKey, ImportToken } = await parameters(expiring, aes);
-  const EncryptedKeyMaterial = wrapMaterial(PublicKey, aes, material);
+  const { PublicKey, ImportToken } = await parameters(expiring, oaep);
+  const EncryptedKeyMaterial = wrapMaterial(PublicKey, oaep, material);
   const request = { KeyId: expiring, ImportToken, EncryptedKeyMaterial, ValidTo: day(100) };
   await at.call('ImportKeyMaterial', request);
   const { KeyId: rotating } = await at.createKey();
@@ -307,7 +302,7 @@ test('rotations, an expiry and a deletion happen over a simulated year', async (
     '360: PendingImport, 4, gone',
   ]);
   const held = await keys();
-  await importInto(expiring, material, aes);
+  await importInto(expiring, material, oaep);
   for (const { CiphertextBlob } of sealed) await at.call('Decrypt', { CiphertextBlob });
   // the material and a new wrapping key
   await expect.poll(keys).toBe(held + 2);

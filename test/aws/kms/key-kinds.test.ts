@@ -69,7 +69,7 @@ const SIGNING: Readonly<Record<string, readonly string[]>> = {
   ECC_NIST_P384: ['ECDSA_SHA_384'],
   ECC_NIST_P521: ['ECDSA_SHA_512'],
   ECC_SECG_P256K1: ['ECDSA_SHA_256'],
-  ECC_NIST_EDWARDS25519: ['ED25519_SHA_512', 'ED25519_PH_SHA_512'],
+  ECC_NIST_EDWARDS25519: ['ED25519_PH_SHA_512', 'ED25519_SHA_512'],
 };
 const signatures = Object.entries(SIGNING).flatMap(([spec, algorithms]) =>
   algorithms.map((algorithm) => [spec, algorithm] as const),
@@ -153,7 +153,7 @@ describe('signs and verifies', () => {
   test.each(Object.entries(SIGNING))('%s accepts only its own algorithms', async (spec, own) => {
     const KeyId = await getSharedKey(spec, 'SIGN_VERIFY');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId });
-    expect([...KeyMetadata.SigningAlgorithms].sort()).toEqual([...own].sort());
+    expect(KeyMetadata.SigningAlgorithms).toEqual([...own].sort());
     for (const SigningAlgorithm of SIGNING_ALGORITHMS.filter((one) => !own.includes(one))) {
       const request = { KeyId, SigningAlgorithm, Message: Buffer.from('x') };
       expect(await at.refused('Sign', request)).toBe(
@@ -297,6 +297,19 @@ describe('agrees on a secret', () => {
   const curves = { P256: 'prime256v1', P384: 'secp384r1', P521: 'secp521r1' };
   const other = (namedCurve: string): { privateKey: KeyObject; publicKey: KeyObject } =>
     generateKeyPairSync('ec', { namedCurve });
+  test.each([
+    ['ECC_NIST_P256', 150],
+    ['ECC_NIST_P384', 194],
+    ['ECC_NIST_P521', 250],
+    ['ECC_SECG_P256K1', 144],
+  ])('a private key of %s has its curve and its public point', async (KeyPairSpec, length) => {
+    const KeyId = await getSharedKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
+    const pair = await at.call('GenerateDataKeyPair', { KeyId, KeyPairSpec });
+    expect(pair.PrivateKeyPlaintext).toHaveLength(length);
+    const key = Buffer.from(pair.PrivateKeyPlaintext);
+    expect(key.subarray(-64)).toEqual(Buffer.from(pair.PublicKey).subarray(-64));
+  });
+
   const exportDer = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 
   test.each(Object.entries(curves))('with ECC_NIST_%s', async (name, namedCurve) => {
@@ -446,8 +459,9 @@ describe.each([
   ['ECC_NIST_P256', 'KEY_AGREEMENT'],
   ['ML_DSA_44', 'SIGN_VERIFY'],
 ])('a key of spec %s for %s', (spec, usage) => {
-  test('reports that it is not rotated', async () => {
+  test('reports that it is not rotated, and accepts DisableKeyRotation', async () => {
     const KeyId = await getSharedKey(spec, usage);
+    await at.call('DisableKeyRotation', { KeyId });
     expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(false);
   });
 

@@ -166,7 +166,7 @@ describe('with imported material', () => {
     const wrong = 'IncorrectKeyMaterialException';
     expect(await importInto(OHIO, KeyId, randomBytes(32))).toBe(wrong);
     const again = { ImportType: 'NEW_KEY_MATERIAL' };
-    expect(await importInto(OHIO, KeyId, randomBytes(32), again)).toBe(wrong);
+    expect(await importInto(OHIO, KeyId, randomBytes(32), again)).toBe('ValidationException');
     expect(await importInto(OHIO, KeyId, material)).toBeUndefined();
     expect(await stateIn(OHIO, KeyId)).toBe('Enabled');
 
@@ -189,7 +189,7 @@ describe('with imported material', () => {
     const waiting = 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
     expect(await materialsIn(ROOT, KeyId)).toEqual(['CURRENT IMPORTED', `${waiting} IMPORTED`]);
     expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(
-      /^KMSInvalidStateException: No available key material pending rotation/,
+      /^KMSInvalidStateException: Cannot perform key material rotation/,
     );
     // material that awaits its rotation can still be replaced, for all regions
     const { Rotations } = await at.call('ListKeyRotations', {

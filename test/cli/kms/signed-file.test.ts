@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { readSignedFile } from '../../../src/cli/kms/signed-file.js';
 import { OpenSsl } from '../../support/programs/openssl.js';
@@ -29,4 +30,13 @@ test('ML-DSA signs the μ of a file of any size, as OpenSSL computes it', async 
       SigningAlgorithm: 'ML_DSA_SHAKE_256',
     });
   }
+});
+
+test('a short file is signed with pure Ed25519, although KMS lists Ed25519ph first', async () => {
+  const SigningAlgorithms = ['ED25519_PH_SHA_512', 'ED25519_SHA_512'];
+  const kms = { describeKey: () => Promise.resolve({ SigningAlgorithms }) };
+  const source = Readable.from([randomBytes(10)]);
+  expect(await readSignedFile(kms as never, source, { key: 'alias/a' })).toMatchObject({
+    SigningAlgorithm: 'ED25519_SHA_512',
+  });
 });

@@ -61,6 +61,14 @@ export const BREACHES: [AwsRuleId, RegExp, Story][] = [
     ({ root, KeyId, app, absent }) => root.grant(KeyId, app, { RetiringPrincipal: absent }),
   ],
   [
+    'impossible-replica',
+    /^ValidationException: eu-west-1 is not a valid replica region/,
+    async ({ root }) => {
+      const KeyId = await root.createKey({ MultiRegion: true });
+      await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
+    },
+  ],
+  [
     'trust-policy-principal',
     /^MalformedPolicyDocument: Invalid principal in policy: "AWS":".*absent"$/,
     ({ root, absent }) => root.createRole('next', absent),

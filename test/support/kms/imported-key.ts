@@ -39,7 +39,7 @@ export const fetchMetadata = async (at: KmsFixture, KeyId: string): Promise<obje
   (await at.call('DescribeKey', { KeyId })).KeyMetadata;
 
 export const expiresIn = (at: KmsFixture, days: number): { readonly ValidTo: number } => ({
-  ValidTo: (at.time.simulated + days * DAY_MS) / 1_000,
+  ValidTo: Math.floor((at.time.simulated + days * DAY_MS) / 1_000),
 });
 
 /** The number of HSM keys in the vaults' ledger. */

@@ -1,3 +1,4 @@
+import { keyArn, parseArn } from '../../../core/arn.js';
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
@@ -101,6 +102,7 @@ async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): Promise
     blob: params.CiphertextBlob,
     keyId: params.KeyId,
     keyField: 'keyId',
+    algorithm: params.EncryptionAlgorithm,
     ignored: ignoresCiphertext(params),
   });
   const { key, alias, isOfCiphertext } = source;
@@ -132,6 +134,7 @@ async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Pro
     blob: params.CiphertextBlob,
     keyId: params.SourceKeyId,
     keyField: 'sourceKeyId',
+    algorithm: params.SourceEncryptionAlgorithm,
     ignored: ignoresCiphertext(params),
   });
   const from = source.key;
@@ -186,15 +189,22 @@ async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Pro
   };
 }
 
+const INCORRECT_KEY =
+  'The key ID in the request does not identify a CMK that can perform this operation.';
+
 /**
  * Like `requireUse`, but first checks that a symmetric ciphertext is readable and names this key.
  * @throws the errors of `requireUse`; IncorrectKeyException, InvalidCiphertextException
  */
 function requireSourceKey(
-  { key, blob, ciphertext, ignored }: CiphertextSource,
+  { key, blob, ciphertext, ignored, namesOtherRegion }: CiphertextSource,
   request: KmsRequest<'Decrypt' | 'ReEncrypt'>,
   algorithm: string,
 ): void {
+  if (namesOtherRegion) {
+    const reason = `the ARN names another region. In this region, the key is ${key.arn}`;
+    throw new ExplainedError('IncorrectKeyException', reason, INCORRECT_KEY);
+  }
   if (algorithm === 'SYMMETRIC_DEFAULT' && !ciphertext && !ignored) {
     if (isSymmetric(key)) throw invalidCiphertext();
     const reason =
@@ -206,10 +216,7 @@ function requireSourceKey(
     return requireUse(key, request, 'ENCRYPT_DECRYPT', algorithm);
   }
   if (wasConvertedToText(blob)) throw invalidCiphertext();
-  throw new KeyspanError(
-    'IncorrectKeyException',
-    'The key ID in the request does not identify a CMK that can perform this operation.',
-  );
+  throw new KeyspanError('IncorrectKeyException', INCORRECT_KEY);
 }
 
 /** The ciphertext to decrypt, and its key. */
@@ -219,6 +226,8 @@ interface CiphertextSource extends FoundKey {
   readonly ignored: boolean;
   /** whether the key is identified by the ciphertext rather than by the request */
   readonly isOfCiphertext: boolean;
+  /** whether the request names the same multi-Region key in another region */
+  readonly namesOtherRegion?: true;
 }
 
 /**
@@ -232,10 +241,11 @@ function findSource(
     readonly blob: Uint8Array | undefined;
     readonly keyId: string | undefined;
     readonly keyField: string;
+    readonly algorithm: string | undefined;
     readonly ignored: boolean;
   },
 ): CiphertextSource {
-  const { blob, keyId, ignored } = given;
+  const { blob, keyId, ignored, algorithm = 'SYMMETRIC_DEFAULT' } = given;
   if (!ignored && !blob) throw validationError([missingField('ciphertextBlob')]);
   if (ignored && keyId === undefined) throw validationError([missingField(given.keyField)]);
   const ciphertext = blob && !ignored ? parseCiphertext(blob, kms.records) : undefined;
@@ -244,7 +254,14 @@ function findSource(
   if (keyId !== undefined) {
     const key = ciphertext?.keyId === keyId ? otherAccountsKey(kms, lookup, ciphertext) : undefined;
     if (key) return { key, ...common, isOfCiphertext: true };
+    const related = ciphertext && findRelatedKey(kms, lookup, ciphertext, keyId);
+    if (related) return { key: related, ...common, isOfCiphertext: true, namesOtherRegion: true };
     return { ...findKey(kms.records, lookup, keyId), ...common, isOfCiphertext: false };
+  }
+  if (!ciphertext && algorithm !== 'SYMMETRIC_DEFAULT') {
+    const reason =
+      'an RSA ciphertext does not name its key. Pass KeyId, or SourceKeyId to ReEncrypt';
+    throw new ExplainedError('ValidationException', reason, 'KeyId must not be null');
   }
   if (!blob || !ciphertext) throw invalidCiphertext();
   const key = findCiphertextKey(kms.records, lookup, ciphertext);
@@ -260,6 +277,19 @@ function otherAccountsKey(
 ): StoredKey | undefined {
   const key = findCiphertextKey(kms.records, lookup, ciphertext);
   return key?.account === lookup.caller.principal.account ? undefined : key;
+}
+
+/** Finds the ciphertext's multi-Region key, if `keyId` is the ARN of that key in another region. */
+function findRelatedKey(
+  kms: KmsContext,
+  lookup: LookupContext,
+  ciphertext: ParsedCiphertext,
+  keyId: string,
+): StoredKey | undefined {
+  const region = parseArn(keyId)?.region;
+  if (region === undefined || region === lookup.caller.region) return undefined;
+  const key = findCiphertextKey(kms.records, lookup, ciphertext);
+  return key?.multiRegion && keyId === keyArn(region, key.account, key.id) ? key : undefined;
 }
 
 /** Its message does not reveal whether the key was deleted, is elsewhere or never existed. */

@@ -6,7 +6,13 @@ import { ERRORS, isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
-import { canUnwrap, MODULUS_BYTES, type RsaSpec, type UnwrappedKey } from '../../../core/vault.js';
+import {
+  canUnwrap,
+  isPairSpec,
+  MODULUS_BYTES,
+  type RsaSpec,
+  type UnwrappedKey,
+} from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { findAuthorized } from '../access/authorize.js';
 import type { ImportTerms } from '../tokens/import-tokens.js';
@@ -22,6 +28,8 @@ import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../request
 import {
   changeMaterialPart,
   destroyMaterialPart,
+  findPendingMaterial,
+  forgetMaterialPart,
   rememberPart,
 } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
@@ -82,9 +90,18 @@ async function getParametersForImport(
   });
   requireOrigin(key, 'EXTERNAL');
   requireState(key, request.rules);
-  if (!isSupported(algorithm)) throw unsupported(`WrappingAlgorithm ${algorithm}`);
+  if (algorithm === 'SM2PKE') throw unsupported(`WrappingAlgorithm ${algorithm}`);
   if (spec === 'SM2') throw unsupported('WrappingKeySpec SM2');
-  requireWrappable(key, algorithm, spec);
+  if (!isSupported(algorithm) || !canWrap(key, algorithm, spec)) {
+    throw invalid(
+      `Wrapping algorithm ${algorithm} and wrapping key spec ${spec} cannot be used to import a ` +
+        `${key.spec} key.`,
+    );
+  }
+  if (key.spec === 'ECC_NIST_EDWARDS25519' && isSmallestOaep(algorithm, spec)) {
+    const subject = `wrapping Ed25519 material with ${algorithm} and ${spec}`;
+    noteBreach(request.call, { rule: 'ed25519-wrapping', subject });
+  }
   const vault = kms.vaults.own(key.region);
   const { hsmKey, publicKey } = await currentWrappingKey(kms, vault, spec, request.call);
   const validTo = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
@@ -97,23 +114,23 @@ async function getParametersForImport(
   };
 }
 
+const isSmallestOaep = (algorithm: Supported, wrapping: RsaSpec): boolean =>
+  MECHANISMS[algorithm].name === 'rsa-oaep' && wrapping === 'RSA_2048';
+
 /**
- * Plain RSA-OAEP cannot wrap an RSA private key, and with RSA_2048 it cannot wrap a P-521 key
- * either (API reference).
- * @throws ValidationException
+ * RSA with AES wraps only private keys. Plain RSA-OAEP cannot wrap an RSA private key, and with
+ * RSA_2048 it cannot wrap a P-521 key either (API reference).
  */
-function requireWrappable({ spec }: StoredKey, algorithm: Supported, wrapping: RsaSpec): void {
-  if (MECHANISMS[algorithm].name === 'rsa-aes') return;
-  const isTooLong =
-    spec.startsWith('RSA_') || (spec === 'ECC_NIST_P521' && wrapping === 'RSA_2048');
-  if (!isTooLong) return;
-  throw invalid(
-    `Algorithm ${algorithm} and wrapping key spec ${wrapping} cannot encrypt key material of ` +
-      `key spec ${spec}.`,
-  );
+function canWrap(key: StoredKey, algorithm: Supported, wrapping: RsaSpec): boolean {
+  if (MECHANISMS[algorithm].name === 'rsa-aes') return isPairSpec(toVaultKeyKind(key).spec);
+  if (key.spec === 'ECC_NIST_P521') return !isSmallestOaep(algorithm, wrapping);
+  return !key.spec.startsWith('RSA_');
 }
 
-/** Imports or reimports key material. The material is in plaintext only inside HSMs. */
+/**
+ * Imports or reimports key material. The material is in plaintext only inside HSMs. As on AWS, the
+ * import enables the key, even if it was disabled.
+ */
 async function importKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'ImportKeyMaterial'>,
@@ -140,7 +157,7 @@ async function importKeyMaterial(
     const createdAt = known?.createdAt ?? simulatedSeconds(kms.clock);
     const imported = buildImportedFields(now, known, params, validTo);
     const to = { ...known, ...held, id, key: now.id, createdAt, imported };
-    const changes = now.currentMaterial ? {} : { currentMaterial: id };
+    const changes = { state: 'Enabled', currentMaterial: now.currentMaterial ?? id } as const;
     return joinParts(
       changeMaterialPart(kms, now, { id, to }, changes),
       rememberPart(known ? [] : relatedKeys(kms.records, now), [to]),
@@ -171,7 +188,7 @@ function applyPrimesRule(
 type ImportParams = KmsParams<'ImportKeyMaterial'>;
 
 /**
- * Returns when the material expires, or undefined if it never does.
+ * Returns when the material expires, in whole seconds, or undefined if it never does.
  * @throws ValidationException
  */
 function readValidTo(
@@ -185,11 +202,11 @@ function readValidTo(
   if (ValidTo === undefined) {
     throw invalid(`A validTo date must be set if the ExpirationModel is ${ExpirationModel}`);
   }
+  const validTo = Math.floor(ValidTo);
+  if (validTo <= simulatedSeconds(clock)) throw invalid('ValidTo must be in the future');
   const days = LIMITS.kms_material_validity_max_days;
-  const isInRange =
-    ValidTo > simulatedSeconds(clock) && ValidTo <= simulatedSecondsAfter(days, clock);
-  if (isInRange) return ValidTo;
-  throw invalid(`The validTo date must be in the future, and at most ${days} days ahead`);
+  if (validTo <= simulatedSecondsAfter(days, clock)) return validTo;
+  throw invalid(`ValidTo must be less than ${days} days in the future`);
 }
 
 function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'>): StoredKey {
@@ -207,22 +224,35 @@ function findImportable(kms: KmsContext, request: KmsRequest<'ImportKeyMaterial'
   return key;
 }
 
-/** Only symmetric encryption keys can have several materials. */
+/**
+ * Only symmetric encryption keys can have several materials, and only a primary key can add one.
+ * @throws ValidationException
+ */
 function requireMaterialParams(key: StoredKey, params: ImportParams): void {
-  const { ImportType, KeyMaterialDescription, KeyMaterialId } = params;
-  const given = Object.entries({ ImportType, KeyMaterialDescription, KeyMaterialId });
-  const [field] = given.find(([, value]) => value !== undefined) ?? [];
-  if (!isSymmetric(key) && field !== undefined) throw unsupportedField(field, key);
-  if (ImportType === 'NEW_KEY_MATERIAL' && KeyMaterialId !== undefined) {
-    throw invalid('You cannot specify a KeyMaterialId with ImportType NEW_KEY_MATERIAL.');
+  const given = {
+    importType: params.ImportType,
+    keyMaterialDescription: params.KeyMaterialDescription,
+    keyMaterialId: params.KeyMaterialId,
+  };
+  const [field] = Object.entries(given).find(([, value]) => value !== undefined) ?? [];
+  if (!isSymmetric(key) && field !== undefined) throw symmetricOnly(field, key);
+  const isNew = given.importType === 'NEW_KEY_MATERIAL';
+  if (isNew && given.keyMaterialId !== undefined) {
+    throw invalid('Input parameter keyMaterialId cannot be used with NEW_KEY_MATERIAL importType.');
+  }
+  if (!isReplica(key)) return;
+  if (isNew) {
+    throw invalid(
+      'Input parameter ImportType NEW_KEY_MATERIAL cannot be used on replica Multi-Region keys',
+    );
+  }
+  if (given.keyMaterialDescription !== undefined) {
+    throw invalid('Key material description can only be specified on primary Multi-Region keys');
   }
 }
 
-const unsupportedField = (field: string, { spec }: StoredKey): KeyspanError =>
-  new KeyspanError(
-    'UnsupportedOperationException',
-    `${field} is not supported for key spec ${spec}.`,
-  );
+const symmetricOnly = (field: string, { spec }: StoredKey): KeyspanError =>
+  invalid(`Input parameter ${field} cannot be used with ${spec} imported keys.`);
 
 const WRAPPING_KEY_GONE =
   'The HSMs no longer have the wrapping key of this import token. Get new parameters with ' +
@@ -281,10 +311,7 @@ function requireExpected(
   if (isKnown && isNew) throw incorrectMaterial('the material is not new to this key');
   if (!isKnown && !isNew) throw incorrectMaterial('this key was given other material before');
   if (KeyMaterialId !== id) throw incorrectMaterial(`the material has the id ${id}`);
-  if (!isKnown && isReplica(key)) {
-    throw incorrectMaterial('new material must be imported into the primary key first');
-  }
-  const pending = records.materials(key).find(({ imported }) => imported?.isPending);
+  const pending = findPendingMaterial(records, key);
   if (isKnown || !pending) return;
   throw new KeyspanError(
     'KMSInvalidStateException',
@@ -312,7 +339,10 @@ function buildImportedFields(
   };
 }
 
-/** Destroys imported material on every HSM. It can be imported again. */
+/**
+ * Destroys imported material on every HSM. It can be imported again. As on AWS, deleting material
+ * that is already gone succeeds.
+ */
 async function deleteImportedKeyMaterial(
   kms: KmsContext,
   request: KmsRequest<'DeleteImportedKeyMaterial'>,
@@ -321,16 +351,17 @@ async function deleteImportedKeyMaterial(
   const key = findAuthorized(kms, request);
   requireOrigin(key, 'EXTERNAL');
   const given = params.KeyMaterialId as MaterialId | undefined;
-  if (given && !isSymmetric(key)) throw unsupportedField('KeyMaterialId', key);
+  if (given && !isSymmetric(key)) throw symmetricOnly('keyMaterialId', key);
   const id = given ?? key.currentMaterial;
   const material = id && kms.records.material(key, id);
   if (given && !material) {
-    const message = `Key material '${given}' does not exist in ${key.arn}`;
-    throw new KeyspanError('NotFoundException', message);
+    throw invalid(`Key material (id: ${given}) has never been imported into KMS key ${key.arn}.`);
   }
   const response = { KeyId: key.arn, ...(id && isSymmetric(key) && { KeyMaterialId: id }) };
-  // a no-op, as in AWS
-  if (!material?.hsmKey) return response;
-  await kms.records.change(call, await destroyMaterialPart(kms, key, material), response);
+  if (material?.imported?.isPending && !isReplica(key)) {
+    await kms.records.change(call, await forgetMaterialPart(kms, key, material.id), response);
+  } else if (material?.hsmKey) {
+    await kms.records.change(call, await destroyMaterialPart(kms, key, material), response);
+  }
   return response;
 }

@@ -161,7 +161,9 @@ function buildKeyRecord(
     id: newKmsKeyId(),
     account,
     region,
-    description: `Default key that protects my ${service.title} data when no other key is defined`,
+    description:
+      `Default key that protects my ${service.title} ${service.contents ?? 'data'} ` +
+      'when no other key is defined',
     spec: 'SYMMETRIC_DEFAULT',
     usage: 'ENCRYPT_DECRYPT',
     origin: 'AWS_KMS',

@@ -1,11 +1,14 @@
-import { keyArn } from '../../../core/arn.js';
+import { applyRule } from '../../../auth/enforcement.js';
+import { findAwsPartition, keyArn } from '../../../core/arn.js';
 import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { completionPart, type CompletionResult } from '../../../core/completion.js';
-import { KeyspanError } from '../../../core/errors.js';
+import { KeyspanError, type ErrorCode } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { LIMITS } from '../../../core/limits.js';
+import { isKnownRegion } from '../../../protocol/aws/regions.js';
 import { authorizeKey, findAuthorized } from '../access/authorize.js';
-import { toKeyMetadata } from '../keys/key-metadata.js';
+import { expirationFields, toKeyMetadata } from '../keys/key-metadata.js';
 import { changeKeyPart, createKeyPart } from '../records/due-keys.js';
 import { invalid } from '../formats/key-spec.js';
 import { rewritePolicy } from '../formats/policy-text.js';
@@ -48,8 +51,9 @@ async function replicateKey(
   const { params, call } = request;
   const { ReplicaRegion: region } = params;
   const primary = findAuthorized(kms, request, { keys: () => [['kms:ReplicaRegion', [region]]] });
-  requirePrimary(primary);
+  requirePrimary(primary, 'UnsupportedOperationException');
   requireState(primary, request.rules);
+  requireReplicaRegion(kms, request, primary);
   requireReplicaSlot(kms, primary, region);
   const creation = toCreateKeyRequest(request, primary);
   const own = newKey(kms, creation, primary.id, { isReplica: true });
@@ -119,7 +123,11 @@ function replicationResponse(
   regions: readonly string[],
 ): KmsResponse {
   return {
-    ReplicaKeyMetadata: toKeyMetadata({ ...replica, state: 'Creating' }, regions),
+    ReplicaKeyMetadata: {
+      ...toKeyMetadata({ ...replica, state: 'Creating' }, regions),
+      // as on AWS, although the replica has no material yet
+      ...(replica.origin === 'EXTERNAL' && expirationFields({})),
+    },
     ReplicaPolicy: rewritePolicy(replica.policy),
     ...(replica.tags.length > 0 && {
       ReplicaTags: replica.tags.map(({ key, value }) => ({ TagKey: key, TagValue: value })),
@@ -147,11 +155,36 @@ function toCreateKeyRequest(
   };
 }
 
-/** @throws UnsupportedOperationException */
-function requirePrimary(key: StoredKey): void {
-  if (key.multiRegion && !isReplica(key)) return;
-  const what = key.multiRegion ? 'multi-region primary key' : 'multi-region key';
-  throw new KeyspanError('UnsupportedOperationException', `${key.arn} is not a ${what}.`);
+/**
+ * @param replicaCode the error for a replica, which differs between actions
+ * @throws UnsupportedOperationException for a single-Region key
+ */
+function requirePrimary(key: StoredKey, replicaCode: ErrorCode): void {
+  const { arn } = key;
+  if (isReplica(key))
+    throw new KeyspanError(replicaCode, `${arn} is not a multi-region primary key.`);
+  if (key.multiRegion) return;
+  throw new KeyspanError('UnsupportedOperationException', `${arn} is not a multi-region key.`);
+}
+
+/**
+ * The list of regions may be older than AWS's, so a rule refuses the unknown ones, and users can
+ * switch it off.
+ * @throws ValidationException
+ */
+function requireReplicaRegion(
+  { identities }: KmsContext,
+  request: KmsRequest<'ReplicateKey'>,
+  { region: from }: StoredKey,
+): void {
+  const { ReplicaRegion: to } = request.params;
+  if (to === from) throw invalid(`The replica region must differ from the key's region, ${from}.`);
+  if (isKnownRegion(to) && findAwsPartition(to) === findAwsPartition(from)) return;
+  const subject = `replicating a key from ${from} to ${to}`;
+  const message = `${to} is not a valid replica region for a key in ${from}.`;
+  const refuse = (reason: string): Error =>
+    new ExplainedError('ValidationException', reason, message);
+  applyRule(identities, request, { rule: 'impossible-replica', subject }, refuse);
 }
 
 /** @throws AlreadyExistsException, LimitExceededException */
@@ -177,10 +210,10 @@ async function updatePrimaryRegion(
   const { PrimaryRegion: region } = params;
   const details = { keys: (): [string, string[]][] => [['kms:PrimaryRegion', [region]]] };
   const primary = findAuthorized(kms, request, details);
-  requirePrimary(primary);
+  requirePrimary(primary, 'KMSInvalidStateException');
   requireState(primary, request.rules);
-  const next =
-    region === primary.region ? undefined : kms.records.key(primary.account, region, primary.id);
+  if (region === primary.region) return {};
+  const next = kms.records.key(primary.account, region, primary.id);
   if (!next) {
     throw invalid(`${primary.id} does not have a replica key in the specified Region.`);
   }

@@ -4,17 +4,15 @@ import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Origin } from '../../../protocol/aws/kms-fields.js';
-import type { AccessDetails } from '../access/access-context.js';
 import { expirationFields } from '../keys/key-metadata.js';
 import { duePath, type DueKey } from '../records/due-keys.js';
-import { isSymmetric } from '../formats/key-spec.js';
-import { isUsable } from '../keys/imported-materials.js';
+import { invalid, isSymmetric } from '../formats/key-spec.js';
+import { findPendingMaterial, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
 import { paginate, readMarker } from '../keys/pagination.js';
-import { changeWithReplicas, relatedKeys } from '../keys/related-keys.js';
+import { changeWithReplicas, findPrimary, relatedKeys } from '../keys/related-keys.js';
 import {
   simulatedSeconds,
-  isPendingDeletion,
   isReplica,
   type StoredKey,
   type StoredMaterial,
@@ -23,7 +21,7 @@ import { findAuthorized } from '../access/authorize.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { beginRotation, finishRotation, listRotationSteps } from '../rotation/pending-rotation.js';
 import { countRotation, rotate, rotateToImported } from '../rotation/rotating.js';
-import { enabledAt, isImminent, rotatedAt, type Rotation } from '../keys/rotation-schedule.js';
+import { enabledAt, isImminent, rotatedAt } from '../keys/rotation-schedule.js';
 
 export const ROTATION_ACTIONS = {
   RotateKeyOnDemand: { scope: 'own key', states: 'use', quota: 5, run: rotateKeyOnDemand },
@@ -38,7 +36,7 @@ export const ROTATION_ACTIONS = {
     scope: 'own key',
     states: 'rotation',
     quota: 5,
-    run: (kms, request) => changeRotation(kms, request, undefined),
+    run: disableKeyRotation,
   },
   GetKeyRotationStatus: {
     scope: 'any key',
@@ -58,20 +56,25 @@ export const ROTATION_ACTIONS = {
 const LIST_LIMIT = 100;
 const DEFAULT_PERIOD_DAYS = 365;
 
-/** Once the rotation is complete, the new material encrypts, and previous ones still decrypt. */
+/**
+ * Once the rotation is complete, the new material encrypts, and previous ones still decrypt. As on
+ * AWS, a request during a rotation starts no second one.
+ */
 async function rotateKeyOnDemand(
   kms: KmsContext,
   request: KmsRequest<'RotateKeyOnDemand'>,
 ): Promise<KmsResponse> {
   const { call } = request;
-  const found = findRotatable(kms, request);
-  // AWS documents no error for a rotation during another one
-  if (found.pendingRotation) await finishRotation(kms, found, call.deadline);
-  const key = found.pendingRotation ? findRotatable(kms, request) : found;
-  const imported = key.origin === 'EXTERNAL' ? findNextMaterial(kms, key) : undefined;
+  const key = findRotatable(kms, request);
+  const response = { KeyId: key.arn };
   // no script waits for `keyspan key rotate`
   const skipsWait = kms.waits && call.isSetUp;
-  if (kms.timeScale > 0 && !skipsWait) await beginRotation(kms, call, key, imported);
+  if (key.pendingRotation) {
+    if (skipsWait) await finishRotation(kms, key, call.deadline);
+    return response;
+  }
+  const imported = key.origin === 'EXTERNAL' ? findNextMaterial(kms, key) : undefined;
+  if (kms.timeScale > 0 && !skipsWait) await beginRotation(kms, call, key);
   else if (imported) await rotateToImported(kms, call, key, imported);
   else {
     await rotate(kms, request, key, 'ON_DEMAND', () => {
@@ -79,28 +82,30 @@ async function rotateKeyOnDemand(
       return { now, changes: countRotation(now) };
     });
   }
-  return { KeyId: key.arn };
+  return response;
 }
 
-/** Whether a material was imported into a key and all related keys. */
-function isImported({ records, clock }: KmsContext, key: StoredKey, id: MaterialId): boolean {
+/** Whether every replica of a key holds a material. A key without replicas passes. */
+function isInReplicas({ records, clock }: KmsContext, key: StoredKey, id: MaterialId): boolean {
   const now = simulatedSeconds(clock);
-  return [key, ...relatedKeys(records, key)].every((one) => {
-    const material = records.material(one, id);
+  return relatedKeys(records, findPrimary(records, key)).every((replica) => {
+    const material = records.material(replica, id);
     return material !== undefined && isUsable(material, now);
   });
 }
 
 /**
- * Finds the imported material that is pending rotation in all regions.
+ * Finds the imported material that is pending rotation. As on AWS, it may have expired, and the
+ * rotation then leaves the key waiting for it.
  * @throws KMSInvalidStateException
  */
 function findNextMaterial(kms: KmsContext, key: StoredKey): MaterialId {
-  const next = kms.records
-    .materials(key)
-    .find((material) => material.imported?.isPending && isImported(kms, key, material.id));
-  if (next) return next.id;
-  const message = `No available key material pending rotation for the key: ${key.arn}.`;
+  const next = findPendingMaterial(kms.records, key);
+  if (next && isInReplicas(kms, key, next.id)) return next.id;
+  const message = next
+    ? 'Cannot perform key material rotation: Key material has not been imported for replicas of ' +
+      'the Multi-Region key.'
+    : `No available key material pending rotation for the key: ${key.arn}.`;
   throw new KeyspanError('KMSInvalidStateException', message);
 }
 
@@ -149,43 +154,51 @@ function refuseReplica(key: StoredKey, action: string): void {
   throw new KeyspanError('UnsupportedOperationException', message);
 }
 
-/** The period starts now, even if rotation was enabled before. */
+/** As on AWS, a key that already rotates keeps its schedule, unless it is given another period. */
 async function enableKeyRotation(
   kms: KmsContext,
   request: KmsRequest<'EnableKeyRotation'>,
 ): Promise<KmsResponse> {
-  const { RotationPeriodInDays = DEFAULT_PERIOD_DAYS } = request.params;
-  const rotation = enabledAt(simulatedSeconds(kms.clock), RotationPeriodInDays);
-  const period = ['kms:RotationPeriodInDays', [String(RotationPeriodInDays)]] as const;
-  return changeRotation(kms, request, rotation, { keys: () => [period] });
+  const { RotationPeriodInDays: given } = request.params;
+  // policies see the default period, even if the key keeps another one
+  const days = given ?? DEFAULT_PERIOD_DAYS;
+  const key = findAuthorized(kms, request, {
+    keys: () => [['kms:RotationPeriodInDays', [String(days)]]],
+  });
+  requireRotatable(key, request, 'AWS_KMS');
+  if (key.rotation && (given === undefined || given === key.rotation.periodDays)) return {};
+  const rotation = enabledAt(simulatedSeconds(kms.clock), days);
+  await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
+  return {};
 }
 
-async function changeRotation(
+/** As on AWS, this also succeeds for a spec that cannot rotate. */
+async function disableKeyRotation(
   kms: KmsContext,
-  request: KmsRequest<'EnableKeyRotation' | 'DisableKeyRotation'>,
-  rotation: Rotation | undefined,
-  details?: AccessDetails,
+  request: KmsRequest<'DisableKeyRotation'>,
 ): Promise<KmsResponse> {
-  const key = findAuthorized(kms, request, details);
-  requireRotatable(key, request, 'AWS_KMS');
-  if (!rotation && !key.rotation) return {};
-  await kms.records.change(request.call, changeWithReplicas(kms.records, key, { rotation }));
+  const key = findAuthorized(kms, request);
+  requireState(key, request.rules);
+  requireOrigin(key, 'AWS_KMS');
+  refuseReplica(key, request.action);
+  if (!key.rotation) return {};
+  const part = changeWithReplicas(kms.records, key, { rotation: undefined });
+  await kms.records.change(request.call, part);
   return {};
 }
 
 /**
  * Rotation is reported as off for keys that are pending deletion, and for specs that cannot rotate.
+ * A primary key that waits for the deletion of its replicas still shows its schedule.
  */
 async function getKeyRotationStatus(
   kms: KmsContext,
   request: KmsRequest<'GetKeyRotationStatus'>,
 ): Promise<KmsResponse> {
   const key = await pollRotation(kms, request);
-  // an imported key has a status while it has material that can be rotated on demand
-  const isRotatableImport =
-    key.origin === 'EXTERNAL' && isSymmetric(key) && key.imported?.isComplete;
+  const isRotatableImport = key.origin === 'EXTERNAL' && isSymmetric(key);
   if (!isRotatableImport) requireOrigin(key, 'AWS_KMS');
-  const rotation = isPendingDeletion(key) ? undefined : key.rotation;
+  const rotation = key.state === 'PendingDeletion' ? undefined : key.rotation;
   return {
     KeyId: key.arn,
     KeyRotationEnabled: rotation !== undefined,
@@ -231,6 +244,9 @@ async function listKeyRotations(
 ): Promise<KmsResponse> {
   const { IncludeKeyMaterial, Limit = LIST_LIMIT, Marker } = request.params;
   const key = await pollRotation(kms, request);
+  if (IncludeKeyMaterial !== undefined && !isSymmetric(key)) {
+    throw invalid('Input parameter includeKeyMaterial can only be used with symmetric keys.');
+  }
   const after = readMarker(Marker);
   const all = kms.records.materials(key);
   const begin = after === undefined ? 0 : all.findIndex((material) => material.id === after) + 1;
@@ -248,14 +264,14 @@ function toListEntry(kms: KmsContext, key: StoredKey, material: StoredMaterial):
     KeyId: key.arn,
     KeyMaterialId: material.id,
     KeyMaterialState: materialState(kms, key, material),
-    ...(imported && isSymmetric(key) && importFields(material, simulatedSeconds(kms.clock))),
+    ...(imported && importFields(material, simulatedSeconds(kms.clock))),
     ...(rotation && { RotationDate: rotation.date, RotationType: rotation.type }),
   };
 }
 
 function materialState(kms: KmsContext, key: StoredKey, { id, imported }: StoredMaterial): string {
   if (imported?.isPending) {
-    const isEverywhere = !key.multiRegion || isImported(kms, key, id);
+    const isEverywhere = isInReplicas(kms, key, id);
     return isEverywhere ? 'PENDING_ROTATION' : 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
   }
   return id === key.currentMaterial ? 'CURRENT' : 'NON_CURRENT';

@@ -17,6 +17,8 @@ export interface ManagedService {
   readonly name: string;
   /** its name in the key's description */
   readonly title: string;
+  /** what that description says the key protects; by default `data` */
+  readonly contents?: string;
   /** its names in kms:ViaService, before the region; by default `name` */
   readonly via?: readonly string[];
   readonly policyId: string;
@@ -254,6 +256,7 @@ export const MANAGED_SERVICES: readonly ManagedService[] = [
   {
     name: 'sqs',
     title: 'SQS',
+    contents: 'messages',
     policyId: 'auto-sqs-1',
     statements: [
       allowEveryone(

@@ -3,7 +3,11 @@ import { asBuffer } from '../../../core/bytes.js';
 import type { ErrorCode } from '../../../core/errors.js';
 import { MODULUS_BYTES } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
-import { hasCiphertextMagic, parseCiphertext, type EncryptionContext } from '../formats/ciphertext.js';
+import {
+  hasCiphertextMagic,
+  parseCiphertext,
+  type EncryptionContext,
+} from '../formats/ciphertext.js';
 import { listEncodedInBlob } from '../../../core/text/encoded-bytes.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { KmsRequest } from '../requests/request.js';
@@ -31,7 +35,7 @@ export function ciphertextFault(
   request: KmsRequest,
   records: RecordCache,
 ): string | undefined {
-  const { blob, context, keyId: givenKey, algorithm } = getDecryptionInput(request);
+  const { blob, context, algorithm } = getDecryptionInput(request);
   if (!blob) return undefined;
   const ciphertext = parseCiphertext(blob, records);
   const account = ciphertext && records.findKeyAccount(ciphertext.keyId);
@@ -43,7 +47,7 @@ export function ciphertextFault(
     if (!ciphertext) {
       const isRsa = algorithm?.startsWith('RSA') === true;
       const encoding = diagnoseEncoding(blob, isRsa ? hasModulusLength : isCiphertext);
-      return encoding ?? (isRsa ? diagnoseRsa(blob, givenKey) : diagnoseForeign(blob, request));
+      return encoding ?? (isRsa ? diagnoseRsa(blob) : diagnoseForeign(blob, request));
     }
     const material = key && records.material(key, ciphertext.materialId);
     if (material && !material.hsmKey) return 'its version of the key was deleted or given up';
@@ -63,7 +67,6 @@ export function ciphertextFault(
 interface DecryptionInput {
   readonly blob?: Uint8Array | undefined;
   readonly context?: EncryptionContext | undefined;
-  readonly keyId?: string | undefined;
   readonly algorithm?: string | undefined;
 }
 
@@ -74,7 +77,6 @@ function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
     return {
       blob: given.CiphertextBlob,
       context: given.EncryptionContext,
-      keyId: given.KeyId,
       algorithm: given.EncryptionAlgorithm,
     };
   }
@@ -83,7 +85,6 @@ function getDecryptionInput({ action, params }: KmsRequest): DecryptionInput {
   return {
     blob: given.CiphertextBlob,
     context: given.SourceEncryptionContext,
-    keyId: given.SourceKeyId,
     algorithm: given.SourceEncryptionAlgorithm,
   };
 }
@@ -117,10 +118,7 @@ function diagnoseForeign(blob: Uint8Array, { action }: KmsRequest): string {
 }
 
 /** An RSA ciphertext is plain OAEP, so only its length can be checked. */
-function diagnoseRsa(blob: Uint8Array, keyId: string | undefined): string {
-  if (keyId === undefined) {
-    return 'an RSA ciphertext does not name its key. Pass KeyId, or SourceKeyId to ReEncrypt';
-  }
+function diagnoseRsa(blob: Uint8Array): string {
   if (!hasModulusLength(blob)) {
     const { length } = blob;
     return `an RSA ciphertext is as long as the key's modulus, but this one has ${length} bytes`;

@@ -6,7 +6,6 @@ import {
   simulatedSeconds,
   encodeMaterial,
   isPendingDeletion,
-  isReplica,
   type StoredKey,
   type KeyRecord,
   type MaterialRecord,
@@ -20,6 +19,12 @@ type Imported = NonNullable<KeyRecord['imported']>;
 /** Whether the HSMs hold a material that has not expired. */
 export const isUsable = ({ hsmKey, imported }: MaterialRecord, nowSeconds: number): boolean =>
   hsmKey !== undefined && !(imported?.validTo !== undefined && imported.validTo <= nowSeconds);
+
+/** Finds the material that the next rotation makes current, even if it has expired. */
+export const findPendingMaterial = (
+  records: KmsContext['records'],
+  key: StoredKey,
+): MaterialRecord | undefined => records.materials(key).find(({ imported }) => imported?.isPending);
 
 const earliestExpiry = (materials: readonly MaterialRecord[]): number | undefined => {
   const dates = materials.flatMap(({ hsmKey, imported }) => (hsmKey && imported?.validTo) ?? []);
@@ -53,7 +58,7 @@ function stateAfter(state: KeyRecord['state'], { isComplete }: Imported): KeyRec
  * The part of a commit that adds, changes or removes an imported material, and updates the summary
  * in the key's record.
  * @param to the new material record; if absent, the record is deleted
- * @param changes other changes to the key
+ * @param changes other changes to the key. A state applies only if the key has all its materials
  */
 export function changeMaterialPart(
   { records, clock }: Pick<KmsContext, 'records' | 'clock'>,
@@ -63,7 +68,7 @@ export function changeMaterialPart(
 ): CommitPart {
   const others = records.materials(key).filter((material) => material.id !== id);
   const imported = summarizeImports(to ? [...others, to] : others, simulatedSeconds(clock));
-  const state = stateAfter(key.state, imported);
+  const state = stateAfter(changes.state ?? key.state, imported);
   const path = KEYSPACE.kmsMaterial(key.account, key.region, key.id, id);
   return joinParts(changeKeyPart(key, { ...key, ...changes, imported, state }), {
     compares: [],
@@ -101,27 +106,34 @@ export const rememberPart = (
     ...replicas.flatMap((key) => materials.map((one) => putMaterial(key, remembered(one)))),
   );
 
+type MaterialParts = Pick<KmsContext, 'records' | 'clock' | 'vaults'>;
+
 /**
  * The part of a commit that destroys an imported material on every HSM. The key keeps the
- * material's record, unless the material was pending rotation on this key; then the record is
- * deleted in all regions.
+ * material's record.
  */
 export async function destroyMaterialPart(
-  kms: Pick<KmsContext, 'records' | 'clock' | 'vaults'>,
+  kms: MaterialParts,
   key: StoredKey,
   material: MaterialRecord,
 ): Promise<CommitPart> {
-  const { id } = material;
-  const isForgotten = material.imported?.isPending === true && !isReplica(key);
-  const to = isForgotten ? undefined : remembered(material);
-  const own = changeMaterialPart(kms, key, { id, to });
-  const replicas = isForgotten ? relatedKeys(kms.records, key) : [];
-  const theirs = replicas.map((replica) => ({ replica, copy: kms.records.material(replica, id) }));
-  const parts = theirs.map(async ({ replica, copy }) =>
-    joinParts(
-      copy ? await destroyHsmKey(kms, copy) : NOTHING,
-      changeMaterialPart(kms, replica, { id }),
-    ),
-  );
-  return joinParts(await destroyHsmKey(kms, material), own, ...(await Promise.all(parts)));
+  const change = changeMaterialPart(kms, key, { id: material.id, to: remembered(material) });
+  return joinParts(await destroyHsmKey(kms, material), change);
+}
+
+/**
+ * The part of a commit that destroys a material that is pending rotation, and deletes its record,
+ * in all regions.
+ */
+export async function forgetMaterialPart(
+  kms: MaterialParts,
+  primary: StoredKey,
+  id: MaterialId,
+): Promise<CommitPart> {
+  const parts = [primary, ...relatedKeys(kms.records, primary)].map(async (key) => {
+    const material = kms.records.material(key, id);
+    const destruction = material ? await destroyHsmKey(kms, material) : NOTHING;
+    return joinParts(destruction, changeMaterialPart(kms, key, { id }));
+  });
+  return joinParts(...(await Promise.all(parts)));
 }

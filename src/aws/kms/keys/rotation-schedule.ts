@@ -21,7 +21,7 @@ export const daysAfter = (seconds: number, days: number): number =>
   Math.round((seconds + days * DAY_SECONDS) * 1000) / 1000;
 
 /**
- * The period starts when rotation is enabled, even if it was enabled before.
+ * The period starts when rotation is enabled, or when the period is changed.
  * @param now in seconds
  */
 export const enabledAt = (now: number, periodDays: number): Rotation => ({

@@ -108,7 +108,7 @@ const keyFields = {
       startedAt: time,
       /** when it ends by itself, in milliseconds of steady time */
       dueMs: number,
-      /** the imported material that becomes current; absent if a vault will generate one */
+      /** only in older records, and ignored: the material that was pending at the start */
       material: optional(materialId),
     }),
   ),

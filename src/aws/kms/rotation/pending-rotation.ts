@@ -2,34 +2,30 @@
 import { newCall, type Call } from '../../../core/call.js';
 import { deadlineIn, type Deadline } from '../../../core/deadline.js';
 import { KeyspanError } from '../../../core/errors.js';
-import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { waitForOutcome, type SlowStep } from '../../../core/tasks/required-waits.js';
 import { retryOnConflict } from '../../../store/change.js';
 import { simulatedSeconds, type StoredKey } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
+import { findPendingMaterial } from '../keys/imported-materials.js';
 import { changeWithReplicas, findPrimary } from '../keys/related-keys.js';
 import { countRotation, rotate, rotateToImported } from './rotating.js';
 
-/** AWS is reported to take 20 to 30 seconds. This is multiplied by the time scale. */
-const ROTATION_MS = 25_000;
+/** AWS was recorded to take 48 to 460 seconds. This is multiplied by the time scale. */
+const ROTATION_MS = 120_000;
 
 /**
  * Records that a rotation is in progress. No material changes until it is finished.
- * @param material the imported material that will become current
- * @throws StoreConflict if another rotation has begun in the meantime
+ * @throws StoreConflict if the key has changed in the meantime
  */
 export async function beginRotation(
   { records, clock, timeScale }: KmsContext,
   call: Call,
   key: StoredKey,
-  material: MaterialId | undefined,
 ): Promise<void> {
-  if (key.pendingRotation) throw new KeyspanError('StoreConflict');
   const pendingRotation = {
     startedAt: simulatedSeconds(clock),
     dueMs: clock.steady() + ROTATION_MS * timeScale,
-    ...(material && { material }),
   };
   const part = changeWithReplicas(records, key, { pendingRotation });
   await records.change(call, part, { KeyId: key.arn });
@@ -56,16 +52,17 @@ export async function finishRotation(
 async function tryToFinish(kms: KmsContext, call: Call, seen: StoredKey): Promise<void> {
   const key = findRotating(kms, seen);
   if (!key) return;
-  const imported = key.pendingRotation?.material;
-  if (!imported) {
+  if (key.origin !== 'EXTERNAL') {
     return await rotate(kms, { call }, key, 'ON_DEMAND', () => {
       const now = findRotating(kms, seen);
       if (!now) throw new KeyspanError('StoreConflict');
       return { now, changes: countRotation(now) };
     });
   }
-  if (kms.records.material(key, imported)) return await rotateToImported(kms, call, key, imported);
-  // the material was deleted or has expired, so the key keeps its current one
+  // as on AWS, this may have replaced the material that was pending when the rotation began
+  const pending = findPendingMaterial(kms.records, key);
+  if (pending) return await rotateToImported(kms, call, key, pending.id);
+  // the material was deleted, so the key keeps its current one
   const part = changeWithReplicas(kms.records, key, { pendingRotation: undefined });
   await kms.records.change(call, part);
 }

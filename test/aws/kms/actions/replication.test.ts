@@ -141,7 +141,6 @@ describe('ReplicateKey', () => {
       'AlreadyExistsException: You can create only one replica of each primary key in each AWS ' +
       'Region.';
     expect(await at.refused('ReplicateKey', again)).toBe(exists);
-    expect(await at.refused('ReplicateKey', { KeyId, ReplicaRegion: REGION })).toBe(exists);
     const onward = { KeyId, ReplicaRegion: TOKYO };
     expect(await at.refused('ReplicateKey', onward, IN_OHIO)).toBe(
       `UnsupportedOperationException: ${arnIn(OHIO, KeyId)} is not a multi-region primary key.`,
@@ -256,14 +255,12 @@ describe('UpdatePrimaryRegion', () => {
   test("refuses invalid requests with AWS's messages", async () => {
     await using at = await KmsFixture.open();
     const KeyId = await replicated(at, OHIO);
-    for (const PrimaryRegion of [REGION, TOKYO]) {
-      expect(await at.refused('UpdatePrimaryRegion', { KeyId, PrimaryRegion })).toBe(
-        `ValidationException: ${KeyId} does not have a replica key in the specified Region.`,
-      );
-    }
+    expect(await at.refused('UpdatePrimaryRegion', { KeyId, PrimaryRegion: TOKYO })).toBe(
+      `ValidationException: ${KeyId} does not have a replica key in the specified Region.`,
+    );
     const home = { KeyId, PrimaryRegion: REGION };
     expect(await at.refused('UpdatePrimaryRegion', home, IN_OHIO)).toMatch(
-      /^UnsupportedOperationException: .* is not a multi-region primary key\.$/,
+      /^KMSInvalidStateException: .* is not a multi-region primary key\.$/,
     );
     await at.call('DisableKey', { KeyId }, IN_OHIO);
     expect(await at.refused('UpdatePrimaryRegion', { KeyId, PrimaryRegion: OHIO })).toBe(

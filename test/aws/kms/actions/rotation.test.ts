@@ -204,7 +204,29 @@ describe('automatic rotation', () => {
     expect((await rotationSummary(at, KeyId))[0]).toBe(LIMITS.kms_on_demand_rotations_max + 2);
   });
 
-  test('restarts its period when it is enabled again', async () => {
+  test.each([{}, { RotationPeriodInDays: 200 }])(
+    'keeps its period and its date when it is enabled again with %j',
+    async (params) => {
+      await using at = await KmsFixture.open();
+      const { KeyId } = await at.createKey();
+      await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 200 });
+      const before = await at.call('GetKeyRotationStatus', { KeyId });
+      at.time.simulated += 100 * DAY_MS;
+      await at.call('EnableKeyRotation', { KeyId, ...params });
+      expect(await at.call('GetKeyRotationStatus', { KeyId })).toEqual(before);
+    },
+  );
+
+  test('is shown as enabled while a primary key waits for the deletion of its replica', async () => {
+    await using at = await KmsFixture.open();
+    const { KeyId } = await at.createKey({ MultiRegion: true });
+    await at.call('EnableKeyRotation', { KeyId });
+    await at.call('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
+    await at.call('ScheduleKeyDeletion', { KeyId });
+    expect((await at.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled).toBe(true);
+  });
+
+  test('restarts when it is given another period, or was off', async () => {
     await using at = await KmsFixture.open();
     const { KeyId } = await at.createKey();
     await at.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 365 });

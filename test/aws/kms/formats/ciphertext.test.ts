@@ -49,7 +49,8 @@ function decryptIndependently(vector: VersionedVector): string {
   const blob = bytes(vector.blob);
   const isMultiRegion = vector.keyId.startsWith('mrk-');
   const digits = vector.keyId.replace(/^mrk-/, '').split('-').join('');
-  const header = `4b53500${vector.version}${isMultiRegion ? '01' : '00'}${digits}${vector.materialId}`;
+  const kind = isMultiRegion ? '01' : '00';
+  const header = `4b53500${vector.version}${kind}${digits}${vector.materialId}`;
   const length = (text: string): string => Buffer.byteLength(text).toString(16).padStart(8, '0');
   const field = (text: string): string => length(text) + Buffer.from(text).toString('hex');
   const pairs = [...vector.context]

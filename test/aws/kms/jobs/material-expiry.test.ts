@@ -18,9 +18,11 @@ describe('imported material expires', () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await emptyKey(at);
     const material = randomBytes(32);
-    const id = await importInto(at, KeyId, material, expiresIn(at, 30));
+    const { ValidTo } = expiresIn(at, 30);
+    // KMS drops the fraction of a second
+    const id = await importInto(at, KeyId, material, { ValidTo: ValidTo + 0.9 });
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
-    at.time.simulated += 30 * DAY_MS - 1;
+    at.time.simulated = ValidTo * 1_000 - 1;
     await at.call('Decrypt', { CiphertextBlob });
     at.time.simulated += 1;
     const pending = `KMSInvalidStateException: ${Arn} is pending import.`;

@@ -3,10 +3,16 @@ import { describe, expect, test } from 'vitest';
 import { RequiredWaits } from '../../../../src/core/tasks/required-waits.js';
 import { KEYSPACE } from '../../../../src/store/keyspace.js';
 import { decodeValue } from '../../../../src/store/value.js';
-import { emptyKey, FOREVER, importInto, wrapped } from '../../../support/kms/imported-key.js';
+import {
+  emptyKey,
+  fetchMetadata,
+  FOREVER,
+  importInto,
+  wrapped,
+} from '../../../support/kms/imported-key.js';
 import { ACCOUNT, inRegion, KmsFixture, REGION, ROOT } from '../../../support/kms/kms-fixture.js';
 
-const DURATION_MS = 25_000;
+const DURATION_MS = 120_000;
 const DAY_MS = 86_400_000;
 const NEW = { ...FOREVER, ImportType: 'NEW_KEY_MATERIAL' };
 const OTHER_REGION = 'eu-west-1';
@@ -93,6 +99,19 @@ describe.each([
     expect(await fetchStart(at, KeyId)).toBeUndefined();
   });
 
+  test('happens once, however often it is requested meanwhile', async () => {
+    await using at = await openScaled();
+    const KeyId = await createKey(at, origin);
+    const rotate = () => at.call('RotateKeyOnDemand', { KeyId });
+    await Promise.all([rotate(), rotate(), rotate()]);
+    await pass(at, DURATION_MS - 1);
+    await rotate();
+    expect(await listStates(at, KeyId)).toEqual(before);
+    await pass(at, 1);
+    expect(await fetchStart(at, KeyId)).toBeUndefined();
+    expect(await listStates(at, KeyId)).toEqual(ROTATED);
+  });
+
   test('leaves nothing behind if the key is deleted first', async () => {
     await using at = await openScaled();
     const KeyId = await createKey(at, origin);
@@ -112,21 +131,10 @@ test('the record has the newest version, with and without a rotation in progress
     return entry && decodeValue(entry.value, (record) => record);
   };
   await at.call('RotateKeyOnDemand', { KeyId });
-  const pendingRotation = { startedAt: 1_800_000_000.123, dueMs: 1_800_000_025_123 };
+  const pendingRotation = { startedAt: 1_800_000_000.123, dueMs: 1_800_000_120_123 };
   expect(await read()).toMatchObject({ v: 7, pendingRotation });
   await pass(at, DURATION_MS);
   expect(await read()).toMatchObject({ v: 7, onDemandRotations: 1 });
-});
-
-test('each of several rotations adds a material, up to the limit', async () => {
-  await using at = await openScaled();
-  const KeyId = await createKey(at);
-  const rotate = () => at.call('RotateKeyOnDemand', { KeyId });
-  await Promise.all([rotate(), rotate(), rotate()]);
-  for (let count = 3; count < 25; count += 1) await rotate();
-  expect(await listStates(at, KeyId)).toHaveLength(25);
-  expect(await at.refused('RotateKeyOnDemand', { KeyId })).toMatch(/^LimitExceededException/);
-  expect(await listStates(at, KeyId)).toHaveLength(26);
 });
 
 test('a replica that is created and promoted meanwhile finishes the rotation', async () => {
@@ -162,8 +170,32 @@ test('a key keeps its material if the next one is deleted during the rotation', 
   const KeyMaterialId = await importInto(at, KeyId, randomBytes(32), NEW);
   await at.call('RotateKeyOnDemand', { KeyId });
   await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId });
-  await importInto(at, KeyId, randomBytes(32), NEW);
   await pass(at, DURATION_MS);
   expect(await fetchStart(at, KeyId)).toBeUndefined();
-  expect(await listStates(at, KeyId)).toEqual(['CURRENT', 'PENDING_ROTATION']);
+  expect(await listStates(at, KeyId)).toEqual(['CURRENT']);
+});
+
+test('material that replaces the next one during the rotation becomes current', async () => {
+  await using at = await openScaled();
+  const { KeyId } = await emptyKey(at);
+  await importInto(at, KeyId, randomBytes(32));
+  const KeyMaterialId = await importInto(at, KeyId, randomBytes(32), NEW);
+  await at.call('RotateKeyOnDemand', { KeyId });
+  await at.call('DeleteImportedKeyMaterial', { KeyId, KeyMaterialId });
+  const CurrentKeyMaterialId = await importInto(at, KeyId, randomBytes(32), NEW);
+  await pass(at, DURATION_MS);
+  expect(await fetchMetadata(at, KeyId)).toMatchObject({ CurrentKeyMaterialId, Enabled: true });
+});
+
+test('material that expires during the rotation becomes current, and the key waits for it', async () => {
+  await using at = await openScaled();
+  const { KeyId } = await emptyKey(at);
+  await importInto(at, KeyId, randomBytes(32));
+  const expiring = { ValidTo: at.time.simulated / 1_000 + 10, ImportType: 'NEW_KEY_MATERIAL' };
+  const CurrentKeyMaterialId = await importInto(at, KeyId, randomBytes(32), expiring);
+  await at.call('RotateKeyOnDemand', { KeyId });
+  await pass(at, 10_000);
+  await pass(at, DURATION_MS);
+  const KeyState = 'PendingImport';
+  expect(await fetchMetadata(at, KeyId)).toMatchObject({ CurrentKeyMaterialId, KeyState });
 });
