@@ -108,7 +108,7 @@ const keyFields = {
       startedAt: time,
       /** when it ends by itself, in milliseconds of steady time */
       dueMs: number,
-      /** the imported material that becomes current; absent if a vault will generate one */
+      /** only in older records, and ignored: the material that was pending at the start */
       material: optional(materialId),
     }),
   ),
@@ -247,7 +247,7 @@ export interface StoredKey extends KeyRecord {
 
 export interface StoredMaterial extends MaterialRecord {
   readonly kind: 'material';
-  /** the first bytes of every ciphertext under this material */
+  /** the first bytes of every new ciphertext under this material */
   readonly header: Uint8Array;
   /** GCM's additional authenticated data without an encryption context */
   readonly aad: Uint8Array;
