@@ -2,7 +2,8 @@
 import type { ObservedRun } from './observed-run.js';
 
 export type TimedRun = Pick<ObservedRun, 'timeline' | 'endedAtMs' | 'firedAtMs'>;
-export type FinalPace = 'usual' | 'slow' | 'unknown';
+/** A lower pace counts as `unknown`, because a busy machine can cause it. */
+export type FinalPace = 'usual' | 'stopped' | 'unknown';
 
 /** In a shorter time, or with fewer operations, the pace is a matter of chance. */
 const WINDOW_MIN_MS = 500;
@@ -47,7 +48,9 @@ export function measureFinalPace(run: TimedRun, normal: TimedRun, outageMs = 0):
 
   const usualCount = countFinal(normal, idleMs + windowMs);
   if (usualCount < OPERATIONS_MIN) return 'unknown';
-  if (countFinal(run, idleMs + windowMs) < PACE_MIN * usualCount) return 'slow';
+  const finalCount = countFinal(run, idleMs + windowMs);
+  if (finalCount === 0) return 'stopped';
+  if (finalCount < PACE_MIN * usualCount) return 'unknown';
   // a program that skips requests and never pauses keeps its pace, but ends early
   if (measureLength(run) < LENGTH_MIN * measureLength(normal)) return 'unknown';
   return 'usual';

@@ -1,4 +1,4 @@
-// The four rules by which a program has not recovered (docs/reference/verdicts.md). Pure.
+// The three rules by which a program has not recovered (docs/reference/verdicts.md). Pure.
 // Calls do not show whether a request was answered, so the rules have thresholds.
 import { sumCounts } from '../../core/counts.js';
 import { LOST_SESSION, nameInit } from '../../protocol/keyspan/drill/call-kinds.js';
@@ -23,17 +23,15 @@ export interface Recovery {
   readonly lastingError?: Pick<ErrorSeries, 'call' | 'error' | 'count'> | undefined;
   /** the operation that fell furthest behind, if that is why the program has not recovered */
   readonly shortfall?: Shortfall | undefined;
-  /** set if the shortfall counts only because the run ends slowly, as it may on a busy machine */
-  readonly isByClock?: true | undefined;
 }
 
 /** What the report says about a rule that a run has broken. */
-type Violation = Pick<Recovery, 'shortfall' | 'isByClock'>;
+type Violation = Pick<Recovery, 'shortfall'>;
 
 /** A program keeps up if it loses no more than one operation in so many repeated errors. */
 const REPETITIONS_PER_LOSS_MIN = 20;
 /** The shares of the operations that may be missing without an error. */
-const SKIPPED_SHARE_MAX = { always: 3 / 4, ofMany: 1 / 3, atSlowPace: 1 / 5 };
+const SKIPPED_SHARE_MAX = { always: 3 / 4, ofMany: 1 / 3 };
 /** Fewer missing operations may all belong to the one request that the failure hit. */
 const MANY_SKIPPED_MIN = 20;
 
@@ -48,8 +46,7 @@ export function judgeRecovery(
   const violation =
     neverSucceedsAgain(comparison) ??
     losesOperationsToLastingError(comparison) ??
-    turnsRequestsAway(comparison) ??
-    endsSlowly(comparison);
+    turnsRequestsAway(comparison);
   return {
     recovered: violation === undefined,
     failedCalls: comparison.failedCalls,
@@ -91,23 +88,15 @@ function losesOperationsToLastingError(comparison: Comparison): Violation | unde
 function turnsRequestsAway(comparison: Comparison): Violation | undefined {
   const { hadOutage, finalPace, wasReplaced, largestShortfall: shortfall } = comparison;
   // a program may refuse requests for a while, if it is back to normal at the end
-  if (hadOutage || finalPace === 'usual') return undefined;
+  if (finalPace === 'usual') return undefined;
+  // an outage explains any number of refused requests, unless the program never works again
+  if (hadOutage && finalPace !== 'stopped') return undefined;
   const { count, share } = measureSkipped(comparison);
   if (share > SKIPPED_SHARE_MAX.always) return { shortfall };
   // requests are also lost while a new process starts
   if (wasReplaced) return undefined;
   if (count >= MANY_SKIPPED_MIN && share > SKIPPED_SHARE_MAX.ofMany) return { shortfall };
   return undefined;
-}
-
-/**
- * Rule 4. The normal run ends with 10 signatures a second, and this run with 5. Of the 80 that were
- * due after the failure, 30 are missing without an error. That is over a fifth.
- */
-function endsSlowly(comparison: Comparison): Violation | undefined {
-  if (comparison.finalPace !== 'slow') return undefined;
-  if (measureSkipped(comparison).share <= SKIPPED_SHARE_MAX.atSlowPace) return undefined;
-  return { shortfall: comparison.largestShortfall, isByClock: true };
 }
 
 /** The missing operations that no error explains, and their share of all that were due. */

@@ -17,9 +17,6 @@ import { hasNotRecovered } from './verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
 
-const BY_CLOCK =
-  "The only sign of this is the run's slow end, which a busy machine can cause too. " +
-  'To be sure, use --probe.';
 const OTHER_CAUSES =
   'Later calls succeeded, so the program may already do this. If it does, look for the cause in ' +
   "the command's output, and check that the command can run twice.";
@@ -143,7 +140,7 @@ function explainInjection(row: DrillRow, { call, error, program }: FiredFailure)
 }
 
 function explainRecovery(row: DrillRow): string[] {
-  const { shortfall, isByClock } = row.recovery ?? {};
+  const { shortfall } = row.recovery ?? {};
   const language = { isJava: row.java };
   const lines: string[] = [];
   const lastingError = describeLastingError(row, language);
@@ -153,7 +150,6 @@ function explainRecovery(row: DrillRow): string[] {
     const counts = `it succeeded ${succeeded} times, and ${of} times in the normal run`;
     lines.push(`${nameCall(call, language)} did not keep up: ${counts}.`);
   }
-  if (isByClock) lines.push(BY_CLOCK);
   return lines;
 }
 

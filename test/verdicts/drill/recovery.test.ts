@@ -76,7 +76,8 @@ test('the work of another process counts only if that was started as a replaceme
 
 test.each([
   ['at its usual pace', () => 1, true],
-  ['at half its pace', () => 0.5, false],
+  ['at half its pace', () => 0.5, true],
+  ['at a tenth of its pace', () => 0.1, true],
   ['only once', (second: number) => (second === 4 ? 0.1 : 0), false],
 ])('after an outage without errors, a server that works %s', (_, pace, recovered) => {
   const toRun = (rate: (second: number) => number) => {
@@ -93,7 +94,7 @@ test.each([
   const struck = { ...run, aftermath, fired: { call: 'C_Sign' }, firedAtMs: 2_000 };
   const normal = toRun(() => 1);
   const recovery = judgeRecovery(struck, normal, { outageMs: 2_000 });
-  expect([recovery?.recovered, !recovery?.isByClock]).toEqual([recovered, recovered]);
+  expect(recovery?.recovered).toBe(recovered);
 });
 
 // The first call is struck. A ? marks further strikes, and a ! other errors.
