@@ -59,7 +59,7 @@ const SCRIPTS: [string, string, object][] = [
   ['takes any end for success', 'await wait(read);', { result: 'failed', unfinished: true }],
   [
     'hides the state',
-    'if ((await wait(read)) !== wanted) process.exit(1);',
+    'if ((await wait(read)) !== wanted) throw new Error("Login failed");',
     { result: 'failed', violation: 'hidden error' },
   ],
   ['does not wait', '', { result: 'inconclusive' }],

@@ -2,6 +2,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { FAILED_CREATION } from '../../../core/faults/failed-states.js';
 import { REFUSAL_MARKER } from '../../../protocol/keyspan/drill/drill-errors.js';
+import { removeRunnerText } from './runner-text.js';
 
 /** What a program may print instead of a state: AWS's message, or its `ConnectionErrorCode`. */
 const OTHER_SIGNS: Readonly<Record<string, string>> = {
@@ -9,24 +10,36 @@ const OTHER_SIGNS: Readonly<Record<string, string>> = {
   FAILED: 'INTERNAL_ERROR',
 };
 
-/** SDKs differ in the case of a code. Times and counts differ between runs. */
-const splitLines = (output: string): string[] =>
-  output.toLowerCase().replaceAll(/\d+/g, '').split('\n');
+type Outputs = Readonly<Record<'run' | 'normal', string>>;
 
-/**
- * A line that the normal run printed too, such as the title of a test, shows nothing.
- * @param error its code, or the state in which a slow operation has ended
- */
-export function showsError(
-  error: string,
-  outputs: Readonly<Record<'run' | 'normal', string>>,
-): boolean {
-  const signs = [error.replace(/Exception$/, ''), OTHER_SIGNS[error] ?? REFUSAL_MARKER];
-  const hasSign = (text: string): boolean =>
-    signs.some((sign) => text.includes(sign.toLowerCase()));
-  const usual = new Set(splitLines(outputs.normal).filter(hasSign));
-  return splitLines(outputs.run).some((text) => hasSign(text) && !usual.has(text));
+/** @param error its code, or the state in which a slow operation has ended */
+export function showsError(error: string, outputs: Outputs): boolean {
+  const otherSign = OTHER_SIGNS[error] ?? REFUSAL_MARKER;
+  if (hasNewMention(otherSign, outputs)) return true;
+  if (error === 'FAILED') return showsFailedState(outputs);
+  return hasNewMention(error.replace(/Exception$/, ''), outputs);
 }
+
+/** SDKs differ in the case of a code. */
+function hasNewMention(sign: string, { run, normal }: Outputs): boolean {
+  const outputs = { run: run.toLowerCase(), normal: normal.toLowerCase() };
+  return hasNewLine(outputs, (text) => text.includes(sign.toLowerCase()));
+}
+
+/** "Failed" is an everyday word, and test runners even print it in capitals. */
+function showsFailedState({ run, normal }: Outputs): boolean {
+  const outputs = { run: removeRunnerText(run), normal: removeRunnerText(normal) };
+  return hasNewLine(outputs, (text) => /\bFAILED\b/.test(text));
+}
+
+/** A line that the normal run printed too, such as the title of a test, shows nothing. */
+function hasNewLine({ run, normal }: Outputs, hasSign: (text: string) => boolean): boolean {
+  const usual = new Set(splitLines(normal).filter(hasSign));
+  return splitLines(run).some((text) => hasSign(text) && !usual.has(text));
+}
+
+/** Times and counts differ between runs. */
+const splitLines = (output: string): string[] => output.replaceAll(/\d+/g, '').split('\n');
 
 /** Go's and Rust's tests get errors as values, and print only those that their authors pass on. */
 const FAILED_TEST_OF_VALUES = /^\s*--- FAIL: |^test result: FAILED\./m;
