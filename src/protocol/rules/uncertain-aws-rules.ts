@@ -189,6 +189,20 @@ export const UNCERTAIN_AWS_RULES = {
     advice: "Check the region's spelling.",
     source: "inferred from botocore's list of regions",
   },
+  'moved-alias': {
+    kind: 'request',
+    outcome,
+    title: 'a Decrypt, ReEncrypt, Verify or VerifyMac that names the key of its data by an alias',
+    problem: 'KMS will refuse older data once its alias moves to another key',
+    reason:
+      'to rotate a key by hand, you move its alias to a new key. The alias then names the wrong ' +
+      'key for every earlier ciphertext, signature and MAC',
+    advice:
+      'If the alias moves, these requests fail for all older data. To prevent that, store the ' +
+      "key's ARN with the data, and pass that ARN. KMS returns it as KeyId when it encrypts, " +
+      'signs or generates a MAC.',
+    source: "inferred from KMS's API reference, which requires the key that produced the data",
+  },
   'log-group-key-access': {
     ...LOG_KEY,
     outcome,

@@ -7,7 +7,25 @@ import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 const canReplicate = ({ from, to }: { from: string; to: string }): boolean =>
   isEnabledRegion(to) && findAwsPartition(from) === findAwsPartition(to);
 
-export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Iterable<AwsBreach> {
+/** The actions that take data from an earlier request, and the field that names the data's key. */
+const SOURCE_KEY_FIELDS: ReadonlyMap<string, string> = new Map([
+  ['Decrypt', 'KeyId'],
+  ['ReEncrypt', 'SourceKeyId'],
+  ['Verify', 'KeyId'],
+  ['VerifyMac', 'KeyId'],
+]);
+
+/** Nobody can move the alias of an AWS managed key. */
+const MOVABLE_ALIAS = /^(?:arn:.*:)?alias\/(?!aws\/)/;
+
+function namesSourceByAlias({ action, params = {} }: ApiCallEvent): boolean {
+  const field = SOURCE_KEY_FIELDS.get(action);
+  const key = field && params[field];
+  return typeof key === 'string' && MOVABLE_ALIAS.test(key);
+}
+
+export function* findUncertainties(event: ApiCallEvent): Iterable<AwsBreach> {
+  const { action, caller, params = {} } = event;
   const { region } = caller;
   const { ReplicaRegion: replica, KeyStorePassword: password } = params;
   if (!isKnownRegion(region)) {
@@ -22,5 +40,11 @@ export function* findUncertainties({ caller, params = {} }: ApiCallEvent): Itera
   }
   if (typeof password === 'string' && /[^A-Za-z0-9]/.test(password)) {
     yield { rule: 'kmsuser-password', subject: 'a kmsuser password with punctuation' };
+  }
+  if (namesSourceByAlias(event)) {
+    yield {
+      rule: 'moved-alias',
+      subject: `a ${action} that names the key of its data by an alias`,
+    };
   }
 }
