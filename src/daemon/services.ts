@@ -158,7 +158,11 @@ const createRecorder = (
     ...context,
     tracer,
     isFips: () => clusters.own?.record.mode === 'FIPS',
-    injection: context.faults && { faults: context.faults, hsms: new HsmTrouble(clusters) },
+    injection: context.faults && {
+      faults: context.faults,
+      hsms: new HsmTrouble(clusters),
+      clusters,
+    },
   });
 
 const createDataPlane = (

@@ -35,7 +35,8 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
   'deleted key': 'Delete a key only after every request that needs it has succeeded.',
   'changed state':
     'Stop before the next change, or undo the changes that depend on the failed request. Do not ' +
-    'take an unexpected error for an answer, such as "not found".',
+    'take an unexpected error for an answer, such as "not found". Remove a resource only once its ' +
+    'replacement works.',
   'hidden error':
     'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
     "program cannot go on, print the error's code or message, or AWS's name for the state.",

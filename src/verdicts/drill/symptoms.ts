@@ -74,7 +74,7 @@ function findSymptom({ result, symptom, probes, failure, run, recovery }: DrillR
 const VIOLATIONS: Readonly<Record<NonNullable<DrillRow['violation']>, string>> = {
   'second grant': 'The program leaves a second grant',
   'deleted key': 'The program deletes a key that it still needs',
-  'changed state': 'The program leaves a key or an alias in a wrong state',
+  'changed state': 'The program leaves a key, an alias or a cluster in a wrong state',
   'hidden error': 'The command fails without showing the error',
 };
 

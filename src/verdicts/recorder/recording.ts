@@ -12,6 +12,7 @@ import { findEvidence } from '../analysis/evidence.js';
 import type { RunningTests } from './running-tests.js';
 import type { DrillRun } from './drills/drill-run.js';
 import type { HsmTrouble } from './drills/hsm-trouble.js';
+import type { DrilledClusters } from './drills/older-clusters.js';
 import { ProgramFilter } from './program-filter.js';
 import { RequestLog } from './request-log.js';
 import { RoleRun } from './permissions/role-run.js';
@@ -37,7 +38,13 @@ export interface RecordingParts {
   /** whether someone else may be using the installation, so that no drill or role may disturb it */
   readonly isShared?: boolean;
   /** absent if a drill cannot inject its failures here */
-  readonly injection: { readonly faults: CallFaults; readonly hsms: HsmTrouble } | undefined;
+  readonly injection: Injection | undefined;
+}
+
+interface Injection {
+  readonly faults: CallFaults;
+  readonly hsms: HsmTrouble;
+  readonly clusters: DrilledClusters;
 }
 
 /** Every daemon keeps a record, but few need this. */
@@ -197,13 +204,14 @@ export class Recording {
     const { events, injection, isShared, tests, tracer } = this.#parts;
     const { drill: request, folder } = this.#plan;
     if (!request || isShared || !injection || injection.faults.drill) return undefined;
-    const { faults, hsms } = injection;
+    const { faults, hsms, clusters } = injection;
     // all installations of a run wait for the same calls, and the first one to get each fails it
     const claim = (target: number): boolean =>
       folder === undefined ||
       tryOr(() => createExclusively(join(folder, `hit-${target}`), '', { flush: false }), false);
     const drill = new code.DrillRun(request.failure, {
       hsms,
+      clusters,
       events,
       claim,
       tests,

@@ -189,6 +189,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     cleanUps: sumCounts(all.map(({ cleanUps = {} }) => cleanUps)),
     // nothing in the other installations is older than the run
     resources: all[0].resources,
+    clusters: all[0].clusters,
     hasSecondGrant: all.some(({ hasSecondGrant }) => hasSecondGrant),
     hitSites: [...new Map(hitSites.map((site) => [toSiteId(site), site])).values()],
     added: sumCounts(all.map((one) => ({ ...one.added }))),

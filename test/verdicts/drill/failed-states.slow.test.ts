@@ -80,6 +80,20 @@ test.each(
   expect(readReport(file).rows, stdout).toMatchObject([{ result: 'passed', ...row }]);
 });
 
+test('a DEGRADED HSM does not make up for one that a job has deleted', MANY_STEPS, async () => {
+  const command = writeProgram(`${WAIT} ${OPERATIONS['hsm-degraded']}
+    const [old] = (await api.describeClusters({ Filters })).Clusters[0].Hsms;
+    await api.deleteHsm({ ClusterId, HsmId: old.HsmId });
+    await begin();
+    assert.equal(await wait(read), wanted);`);
+  const folder = temporaryDirectory();
+  const file = join(folder, 'report.json');
+  using directory = new RunDirectory('drill');
+  const options = `--hsms 2 --only hsm-degraded --report ${file} --keep-logs ${folder}`;
+  const { stdout } = await directory.run([...options.split(' '), '--', ...command]);
+  expect(readReport(file).rows, stdout).toMatchObject([{ violation: 'changed state' }]);
+});
+
 test('fault add lets an HSM end as DEGRADED, and refuses a state that cannot occur', async () => {
   await using daemon = await DaemonFixture.start({ hsms: 1, port: 0 });
   const run = async (words: string): Promise<string> => {

@@ -23,6 +23,7 @@ type Program = Pick<PlacedProgram, 'steps' | 'naming'>;
 
 const PARTS = {
   hsms: undefined!,
+  clusters: { all: [] },
   events: { faultEvent: () => undefined },
   programs: undefined,
   tests: { findName: () => undefined, hasSeenAny: false },

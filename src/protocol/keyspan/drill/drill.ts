@@ -135,6 +135,15 @@ export interface ResourceHistory {
   readonly left: ResourceState;
 }
 
+/** How many HSMs a cluster had that existed before a run, without degraded and leaving ones. */
+export interface ClusterHistory {
+  readonly id: string;
+  readonly before: number;
+  readonly left: number;
+  /** whether the drilled program has deleted one, and not only a kit or `keyspan` */
+  readonly hasDeletedHsm: boolean;
+}
+
 export interface DrillObservation {
   /** in milliseconds since 1970 */
   readonly beganAtMs: number;
@@ -151,6 +160,8 @@ export interface DrillObservation {
   readonly cleanUps?: Counts | undefined;
   /** by ARN */
   readonly resources?: Readonly<Record<string, ResourceHistory>> | undefined;
+  /** in the same order in each run, although a new installation has other ids */
+  readonly clusters?: readonly ClusterHistory[] | undefined;
   /** the names of the older keys that the failed request needed, and that the run then deleted */
   readonly deletedKeys?: readonly string[] | undefined;
   /** whether a grant whose response was lost has been created again, and was never removed */

@@ -2,10 +2,14 @@
 import { line } from '../../../core/text/printable-text.js';
 import { nameOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import type { DrillObservation, ResourceHistory } from '../../../protocol/keyspan/drill/drill.js';
+import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
 import type { Shortfall } from '../comparison.js';
 
-type Run = Pick<DrillObservation, 'resources' | 'deletedKeys' | 'hasSecondGrant' | 'fired'>;
+type Run = Pick<
+  DrillObservation,
+  'resources' | 'clusters' | 'deletedKeys' | 'hasSecondGrant' | 'fired'
+>;
 
 export interface Damage {
   readonly violation: 'changed state' | 'deleted key' | 'second grant';
@@ -23,7 +27,9 @@ export function findDamage(
   missing: readonly Shortfall[],
 ): Damage | undefined {
   if (run.hasSecondGrant) return { violation: 'second grant', reason: SECOND_GRANT };
-  return findDeletedKey(run, missing) ?? findChangedState(run, normals);
+  return (
+    findDeletedKey(run, missing) ?? findChangedState(run, normals) ?? findLostHsm(run, normals)
+  );
 }
 
 function findDeletedKey(
@@ -43,6 +49,19 @@ function findChangedState({ resources = {} }: Run, normals: readonly Run[]): Dam
     const property = Object.keys(history.left).find((name) => isUnusual(name, history, usual));
     if (property === undefined) continue;
     return { violation: 'changed state', reason: describeChange(history, property) };
+  }
+  return undefined;
+}
+
+/** The normal run may pass through a smaller cluster, which is no state to leave it in. */
+function findLostHsm({ clusters = [] }: Run, normals: readonly Run[]): Damage | undefined {
+  for (const [at, { id, before, left, hasDeletedHsm }] of clusters.entries()) {
+    const usual = Math.min(before, ...normals.map((normal) => normal.clusters?.[at]?.left ?? 0));
+    if (!hasDeletedHsm || left >= usual) continue;
+    const reason =
+      `It left ${id} with ${count(left, 'working HSM')}, ` +
+      `but the normal run begins and ends with at least ${usual}.`;
+    return { violation: 'changed state', reason };
   }
   return undefined;
 }

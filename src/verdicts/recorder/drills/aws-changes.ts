@@ -8,21 +8,24 @@ import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js'
 import { AddedResources, isAddingChange } from './added-resources.js';
 import { CreatedResources, type Fields } from './created-resources.js';
 import { LostGrants } from './lost-grants.js';
+import { OlderClusters, type DrilledClusters } from './older-clusters.js';
 import { OlderResources } from './older-resources.js';
 
 type Observation = Pick<
   DrillObservation,
-  'added' | 'cleanUps' | 'hasSecondGrant' | 'resources' | 'deletedKeys'
+  'added' | 'cleanUps' | 'hasSecondGrant' | 'resources' | 'deletedKeys' | 'clusters'
 >;
 
 export class AwsChanges {
   readonly older: OlderResources;
+  readonly #clusters: OlderClusters;
   readonly #added = new AddedResources();
   readonly #created = new CreatedResources();
   readonly #grants = new LostGrants();
 
-  constructor(kms: KmsResources | undefined) {
+  constructor(kms: KmsResources | undefined, clusters: DrilledClusters) {
     this.older = new OlderResources(kms);
+    this.#clusters = new OlderClusters(clusters);
   }
 
   get observation(): Observation {
@@ -30,6 +33,7 @@ export class AwsChanges {
       added: this.#added.counts,
       cleanUps: this.#created.cleanUps,
       hasSecondGrant: this.#grants.hasSecondGrant,
+      clusters: this.#clusters.histories,
       ...this.older.observation,
     };
   }
@@ -48,6 +52,7 @@ export class AwsChanges {
     this.#created.note(name, params, result);
     if (name === 'kms:CreateGrant') this.#grants.noteCreation(params, result, { isLost });
     if (name === 'kms:RevokeGrant' || name === 'kms:RetireGrant') this.#grants.noteRemoval(params);
+    if (name === 'cloudhsm:DeleteHsm') this.#clusters.noteDeletion(params['ClusterId']);
     return result;
   }
 }

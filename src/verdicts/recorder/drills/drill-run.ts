@@ -26,6 +26,7 @@ import type { ProgramFilter } from '../program-filter.js';
 import type { RunningTests } from '../running-tests.js';
 import { findSocketOwner } from '../socket-owner.js';
 import { ORIGIN, Injector } from './injector.js';
+import type { DrilledClusters } from './older-clusters.js';
 import { OwnFaults } from './own-faults.js';
 import type { Caller } from './process-order.js';
 import { isPagedList, ShortPages } from './short-pages.js';
@@ -56,6 +57,7 @@ const findCaller = (call: ApplicationCall): Caller =>
 
 interface DrillParts extends SitesParts {
   readonly hsms: HsmTrouble;
+  readonly clusters: DrilledClusters;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
   readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny'>;
@@ -123,7 +125,7 @@ export class DrillRun implements Drill, Disposable {
     this.#targets = targets;
     this.#failure = failure;
     this.#injector = failure && new Injector(failure, { hsms, targets, sites });
-    this.#changes = new AwsChanges(parts.findKms());
+    this.#changes = new AwsChanges(parts.findKms(), parts.clusters);
     this.#programs = programs;
     this.#tests = tests;
     const noteInjection = (call: ApplicationCall, action: string, effect: string): void => {

@@ -89,6 +89,25 @@ test.each([
   });
 });
 
+const cluster = (before: number, left: number, hasDeletedHsm = true) => ({
+  clusters: [{ id: 'cluster-a', before, left, hasDeletedHsm }],
+});
+
+test.each([
+  { case: 'replaces an HSM', normals: [cluster(2, 2)], correct: cluster(2, 3) },
+  { case: 'adds HSMs', normals: [cluster(2, 4)], correct: cluster(2, 2) },
+  { case: 'removes an HSM', normals: [cluster(3, 2)], correct: cluster(3, 2) },
+  { case: 'varies', normals: [cluster(3, 3), cluster(3, 2)], correct: cluster(3, 2) },
+  { case: 'lets a kit remove HSMs', normals: [cluster(2, 2)], correct: cluster(2, 1, false) },
+])('too few HSMs are a changed state, if the normal run $case', ({ normals, correct }) => {
+  expect(findDamage(correct, normals, [])).toBeUndefined();
+  const broken = cluster(correct.clusters[0].before, 1);
+  expect(findDamage(broken, normals, [])).toEqual({
+    violation: 'changed state',
+    reason: expect.stringMatching(/^It left cluster-a with 1 working HSM, .* at least 2\.$/),
+  });
+});
+
 test('a second grant is damage', () => {
   expect(findDamage({ hasSecondGrant: false }, [{}], [])).toBeUndefined();
   expect(findDamage({ hasSecondGrant: true }, [{}], [])?.violation).toBe('second grant');
