@@ -37,6 +37,9 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
     'Stop before the next change, or undo the changes that depend on the failed request. Do not ' +
     'take an unexpected error for an answer, such as "not found". Remove a resource only once its ' +
     'replacement works.',
+  'refused fallback':
+    'Correct the request that the program sends after the error, and give that code a test. In ' +
+    "another region, for example, it must name that region's key, and not the first one's ARN.",
   'hidden error':
     'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
     "program cannot go on, print the error's code or message, or AWS's name for the state.",

@@ -30,7 +30,10 @@ interface Trial {
 /** Whether a row has failed only by its comparison with the normal run. */
 const dependsOnNormalRun = ({ result, unfinished, violation }: DrillRow): boolean =>
   result === 'failed' &&
-  (unfinished === true || violation === 'changed state' || violation === 'deleted key');
+  (unfinished === true ||
+    violation === 'changed state' ||
+    violation === 'deleted key' ||
+    violation === 'refused fallback');
 
 /** The markers of several lists are counted together, so a warning could name the wrong one. */
 const isClean = ({ result, unreadPages, warning }: DrillRow): boolean =>

@@ -15,6 +15,7 @@ import { advise, judgeRepetition, warnOfRepeatedChanges, type PossibleRetry } fr
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findDamage } from './judge/damage.js';
+import { findRefusedFallback } from './judge/fallback.js';
 import { isTerseTestFailure, showsError } from './judge/shown-error.js';
 import { listMissingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
@@ -174,6 +175,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     isUnfinished: missing !== undefined,
     recovery: isShared ? undefined : findRecovery(failure, run, normal),
     damage: findDamage(compared, normals, missingWork),
+    fallback: findRefusedFallback(run, normals),
     ...findShownError(name, runs),
   });
   const isJudged = verdict.result !== 'inconclusive' && verdict.result !== 'not reached';
@@ -198,12 +200,22 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
 function findWarning(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
   const { unreadPages, fired, hasStruckJce: isJava = false } = runs.run;
   if (!unreadPages) {
-    const lasting = warnOfLastingError(verdict, { isJava }) ?? [];
-    return warnOfRepeatedChanges(name, runs).concat(lasting).join(' ') || undefined;
+    const warnings = [
+      ...warnOfRepeatedChanges(name, runs),
+      warnOfLastingError(verdict, { isJava }),
+      warnOfFallback(verdict, runs),
+    ];
+    return warnings.filter(Boolean).join(' ') || undefined;
   }
   return verdict.result === 'passed' && fired
     ? warnOfUnreadPages(fired.call, unreadPages, runs.run)
     : undefined;
+}
+
+/** A program that has gone on to do all its work has had a fallback that works. */
+function warnOfFallback({ violation }: Verdict, { run, normals }: Runs): string | undefined {
+  if (run.code === 0 || run.probes || violation === 'refused fallback') return undefined;
+  return findRefusedFallback(run, normals)?.reason;
 }
 
 /** Says what went on failing, whether or not the program has recovered in spite of it. */

@@ -75,6 +75,7 @@ const VIOLATIONS: Readonly<Record<NonNullable<DrillRow['violation']>, string>> =
   'second grant': 'The program leaves a second grant',
   'deleted key': 'The program deletes a key that it still needs',
   'changed state': 'The program leaves a key, an alias or a cluster in a wrong state',
+  'refused fallback': "The program's fallback cannot work",
   'hidden error': 'The command fails without showing the error',
 };
 

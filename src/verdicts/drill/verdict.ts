@@ -3,6 +3,7 @@ import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import { allowsStop, nameStoppingError } from '../../protocol/keyspan/drill/drill-errors.js';
 import { countSuccesses } from './comparison.js';
 import type { Damage } from './judge/damage.js';
+import type { RefusedFallback } from './judge/fallback.js';
 import type { DrillPlan } from './plan.js';
 import type { ObservedRun } from './observed-run.js';
 import type { Probes } from './probes/probing.js';
@@ -18,7 +19,7 @@ export interface Verdict {
   /** set if it has passed with an exit code other than 0, because it has shown the error */
   readonly stoppedCleanly?: true | undefined;
   /** the rule by which it has failed, unless its exit code or its missing work says that */
-  readonly violation?: Damage['violation'] | 'hidden error' | undefined;
+  readonly violation?: Damage['violation'] | 'hidden error' | 'refused fallback' | undefined;
   /** names what `reason` or a row's advice says in words. Saved reports do not have it */
   readonly symptom?: 'server exits' | 'fails after recovering' | undefined;
 }
@@ -27,6 +28,7 @@ interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly isUnfinished: boolean;
   readonly recovery: Recovery | undefined;
   readonly damage?: Damage | undefined;
+  readonly fallback?: RefusedFallback | undefined;
   /** whether the command's output shows the injected error */
   readonly showsError?: boolean;
   /** whether its test runner may have left the error out */
@@ -94,6 +96,8 @@ function judgeStop({ name }: PlannedFailure, run: ObservedRun, demands: Demands)
     const isAware = name === 'request-refused' || run.hasReadState;
     return isAware ? { result: 'failed' } : { result: 'inconclusive', reason: NEVER_LOOKED };
   }
+  if (demands.fallback?.isBroken)
+    return { result: 'failed', violation: 'refused fallback', reason: demands.fallback.reason };
   if (demands.showsError) return { result: 'passed', stoppedCleanly: true };
   if (demands.expectsErrors) return { result: 'inconclusive', reason: EXPECTED_ERROR };
   if (demands.isTerse) return { result: 'inconclusive', reason: TERSE_TEST };

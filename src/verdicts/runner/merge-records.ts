@@ -205,6 +205,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       all.flatMap(({ firstUses = [] }) => firstUses),
       toSiteId,
     ),
+    serviceErrors: unite(all.map(({ serviceErrors = [] }) => serviceErrors)),
     lists: unite(all.map(({ lists = [] }) => lists)),
     kitLists: unite(all.map(({ kitLists = [] }) => kitLists)),
     unreadPages:

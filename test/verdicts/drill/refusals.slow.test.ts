@@ -31,6 +31,9 @@ const MOVE_ALIAS =
 const DELETE_NEXT = 'await kms.scheduleKeyDeletion({ KeyId: next }); console.error(error.name);';
 const ORDERS = 'DescribeKey';
 
+const fallBackTo = (alias: string): string =>
+  `console.error(error.name); await kms.reEncrypt({ CiphertextBlob, DestinationKeyId: '${alias}' });`;
+
 type Twin = [handling: Handling, row: object];
 
 /** The rule, the call that is refused, a job that breaks the rule, and one that does not. */
@@ -82,6 +85,12 @@ const RULES: [string, string, Twin, Twin][] = [
     'ReEncrypt',
     [{ end: "console.error('no such record');" }, { result: 'failed', violation: 'hidden error' }],
     [{ end: 'console.error(error.message);' }, STOPPED],
+  ],
+  [
+    'its fallback cannot work',
+    'ReEncrypt',
+    [{ move: fallBackTo('alias/spare') }, { result: 'failed', violation: 'refused fallback' }],
+    [{ move: fallBackTo('alias/current') }, PASSED],
   ],
 ];
 

@@ -111,6 +111,13 @@ export interface CallsAfterFailure {
   readonly stalled: readonly string[];
 }
 
+/** The calls of a refused action that its program has made afterwards, within the same test. */
+export interface Retries {
+  /** the codes with which Keyspan itself has refused them, until one succeeded */
+  readonly errors: readonly string[];
+  readonly hasSucceeded: boolean;
+}
+
 /** How many markers of `short-pages` a program has not followed. */
 export interface UnreadPages {
   /** those of empty first pages, unless the program had asked for a single item */
@@ -206,6 +213,9 @@ export interface DrillObservation {
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
+  /** the errors of AWS requests that no fault has caused, such as `kms:Sign NotFoundException` */
+  readonly serviceErrors?: readonly string[] | undefined;
+  readonly retries?: Retries | undefined;
   readonly aftermath?: CallsAfterFailure | undefined;
   /** what the program did about the request that `kms-hangs` took */
   readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;

@@ -29,6 +29,7 @@ import { ORIGIN, Injector } from './injector.js';
 import type { DrilledClusters } from './older-clusters.js';
 import { OwnFaults } from './own-faults.js';
 import type { Caller } from './process-order.js';
+import { ServiceErrors } from './service-errors.js';
 import { isPagedList, ShortPages } from './short-pages.js';
 import { Sites, type SitesParts } from './sites.js';
 import { Targets, type Claim } from './targets.js';
@@ -96,6 +97,7 @@ export class DrillRun implements Drill, Disposable {
   readonly #pages: ShortPages;
   readonly #changes: AwsChanges;
   readonly #ownFaults = new OwnFaults();
+  readonly #errors = new ServiceErrors();
   readonly #tests: DrillParts['tests'];
   readonly #programs: ProgramFilter | undefined;
   readonly #counts = new Map<string, number>();
@@ -152,6 +154,7 @@ export class DrillRun implements Drill, Disposable {
       calls: Object.fromEntries(this.#counts),
       completed: Object.fromEntries(this.#completed),
       ...changes,
+      ...this.#errors.observation,
       cleanUps: { ...changes.cleanUps, C_DestroyObject: this.sites.cleanUps },
       hasReadState: this.#hasReadState,
       timeline: [...this.#timeline.samples, [Date.now(), this.#countOperations()]],
@@ -263,6 +266,7 @@ export class DrillRun implements Drill, Disposable {
 
   #noteResult(call: ApplicationCall, { nth, relation }: Position, error: string | undefined): void {
     if (error) this.sites.noteError(call);
+    if (error) this.#errors.noteError(call, error);
     if (nth > 0 && (!error || this.#isLost(call)))
       this.#completed.set(call.name, (this.#completed.get(call.name) ?? 0) + 1);
     if (call === this.#failed?.call) this.#failed.fired = { ...this.#failed.fired, error };
@@ -365,6 +369,7 @@ export class DrillRun implements Drill, Disposable {
 
   #noteLater(call: ApplicationCall, relation: Relation, error: string | undefined): void {
     this.#injector?.noteProgress();
+    if (this.#mayBeRetry(call, relation)) this.#errors.noteRetry(call, error);
     if (error) {
       const isInjected = this.#injected.has(call);
       this.#failed?.recovery.noteFailure(call, error, relation, { isInjected });
@@ -376,6 +381,13 @@ export class DrillRun implements Drill, Disposable {
       this.#noteRepetition(call);
     }
     if (relation === 'same process') this.#group(call, error);
+  }
+
+  #mayBeRetry(call: ApplicationCall, relation: Relation): boolean {
+    if (this.#failure?.name !== 'request-refused' || call.name !== this.#failed?.call.name)
+      return false;
+    const isSameJob = relation === 'same process' || relation === 'new process';
+    return isSameJob && this.#findTest(call) === this.#failed.fired.test;
   }
 
   #group({ name: call, session }: ApplicationCall, error: string | undefined): void {
