@@ -54,6 +54,9 @@ export type NameUnaliased = (id: string) => KmsKeyName | undefined;
 /** The properties of a key or an alias that requests can change, such as `state` and `policy`. */
 export type ResourceState = Readonly<Record<string, string>>;
 
+/** The property of a tag has this before the tag's key. */
+export const TAG_PROPERTY = 'tag ';
+
 /** A key or an alias. */
 export interface KmsResource {
   readonly arn: string;

@@ -11,18 +11,24 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
 import { isForServer, type DrillPlan } from './plan.js';
-import { advise, judgeRepetition, warnOfRepeatedChanges, type PossibleRetry } from './advice.js';
+import { advise, judgeRepetition, type PossibleRetry } from './advice.js';
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findDamage } from './judge/damage.js';
 import { findRefusedFallback } from './judge/fallback.js';
 import { isTerseTestFailure, showsError } from './judge/shown-error.js';
+import { findWarning } from './judge/warnings.js';
 import { listMissingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
-import { warnOfUnreadPages } from './judge/unread-pages.js';
-import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
+import {
+  claimsSuccess,
+  findRecovery,
+  findVerdict,
+  hasNotRecovered,
+  type Verdict,
+} from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -122,11 +128,11 @@ interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover' | 'probe'> {
 /** Says what is missing, if the command has exited with 0 all the same. */
 function describeUnfinished(
   name: FailureName,
-  { fired, code, probes, hasStruckJce: isJava }: ObservedRun,
+  run: ObservedRun,
   missing: readonly Shortfall[],
 ): string | undefined {
-  // these runs are not judged by their exit code
-  if (!fired || code !== 0 || probes || name === 'kms-away') return undefined;
+  const { fired, hasStruckJce: isJava } = run;
+  if (!fired || !claimsSuccess(name, run)) return undefined;
   const own = missing.find(({ call }) => call === nameOperation(fired.call));
   const { call, succeeded, of } = own ?? missing[0] ?? {};
   if (call === undefined) return undefined;
@@ -195,41 +201,4 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     later,
     warning: unfinished ?? findWarning(name, verdict, runs),
   };
-}
-
-function findWarning(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
-  const { unreadPages, fired, hasStruckJce: isJava = false } = runs.run;
-  if (!unreadPages) {
-    const warnings = [
-      ...warnOfRepeatedChanges(name, runs),
-      warnOfLastingError(verdict, { isJava }),
-      warnOfFallback(verdict, runs),
-    ];
-    return warnings.filter(Boolean).join(' ') || undefined;
-  }
-  return verdict.result === 'passed' && fired
-    ? warnOfUnreadPages(fired.call, unreadPages, runs.run)
-    : undefined;
-}
-
-/** A program that has gone on to do all its work has had a fallback that works. */
-function warnOfFallback({ violation }: Verdict, { run, normals }: Runs): string | undefined {
-  if (run.code === 0 || run.probes || violation === 'refused fallback') return undefined;
-  return findRefusedFallback(run, normals)?.reason;
-}
-
-/** Says what went on failing, whether or not the program has recovered in spite of it. */
-export function describeLastingError(
-  { recovery }: Verdict,
-  { isJava = false },
-): string | undefined {
-  if (!recovery?.lastingError) return undefined;
-  const { call, error, count } = recovery.lastingError;
-  return `${nameCall(call, { isJava })} got ${error} until the end, ${count} times in all.`;
-}
-
-function warnOfLastingError(verdict: Verdict, { isJava = false }): string | undefined {
-  if (!verdict.recovery?.recovered) return undefined;
-  const text = describeLastingError(verdict, { isJava });
-  return text && `The program kept up with the normal run, but ${text}`;
 }

@@ -1,5 +1,5 @@
 // Decides what one run of a drill has shown (docs/guides/drill-your-program.md).
-import type { PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
+import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import { allowsStop, nameStoppingError } from '../../protocol/keyspan/drill/drill-errors.js';
 import { countSuccesses } from './comparison.js';
 import type { Damage } from './judge/damage.js';
@@ -139,6 +139,10 @@ function judgeProbes(run: ObservedRun, { ending, failed }: Probes, { strict }: D
   const recovery = { recovered, failedCalls: run.aftermath?.failedCalls ?? 0 };
   return { result: recovered && !isTooLossy ? 'passed' : 'failed', recovery };
 }
+
+/** With probes or `kms-away`, the exit code means nothing. */
+export const claimsSuccess = (name: FailureName, { code, probes }: ObservedRun): boolean =>
+  code === 0 && !probes && name !== 'kms-away';
 
 /** Whether the program had something to recover from, and did not. */
 export const hasNotRecovered = (recovery: Recovery | undefined): boolean =>

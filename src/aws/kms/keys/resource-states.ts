@@ -1,11 +1,12 @@
 // The keys and aliases that a request names, as a drill compares them between its runs.
 import { hash } from 'node:crypto';
 import { parseArn } from '../../../core/arn.js';
-import type {
-  KmsArguments,
-  KmsResource,
-  KmsResources,
-  ResourceState,
+import {
+  TAG_PROPERTY,
+  type KmsArguments,
+  type KmsResource,
+  type KmsResources,
+  type ResourceState,
 } from '../../../core/faults/application-faults.js';
 import type { KmsKeyId } from '../../../core/ids.js';
 import type { RecordCache } from '../cache/record-cache.js';
@@ -75,7 +76,7 @@ function describeKey(records: RecordCache, key: StoredKey): KmsResource {
 
 function readKeyState(key: StoredKey | undefined): ResourceState {
   if (!key) return DELETED;
-  const tags = key.tags.map((tag) => [`tag ${tag.key}`, digest(tag.value)] as const);
+  const tags = key.tags.map((tag) => [TAG_PROPERTY + tag.key, digest(tag.value)] as const);
   return {
     state: key.state,
     rotation: key.rotation ? `every ${key.rotation.periodDays} days` : 'off',

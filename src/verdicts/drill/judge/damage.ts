@@ -1,4 +1,5 @@
 // Finds the harm that a run has left behind, whatever its exit code. Pure.
+import { TAG_PROPERTY } from '../../../core/faults/application-faults.js';
 import { line } from '../../../core/text/printable-text.js';
 import { nameOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import type { DrillObservation, ResourceHistory } from '../../../protocol/keyspan/drill/drill.js';
@@ -14,6 +15,11 @@ type Run = Pick<
 export interface Damage {
   readonly violation: 'changed state' | 'deleted key' | 'second grant';
   readonly reason: string;
+}
+
+interface Change {
+  readonly history: ResourceHistory;
+  readonly property: string;
 }
 
 const SECOND_GRANT =
@@ -43,14 +49,29 @@ function findDeletedKey(
   return { violation: 'deleted key', reason };
 }
 
-function findChangedState({ resources = {} }: Run, normals: readonly Run[]): Damage | undefined {
-  for (const [arn, history] of Object.entries(resources)) {
+function findChangedState(run: Run, normals: readonly Run[]): Damage | undefined {
+  const change = listUnusualChanges(run, normals).find((candidate) => !isRemovedTag(candidate));
+  return change && { violation: 'changed state', reason: describeChange(change) };
+}
+
+/** A missing tag is no damage, but deserves a warning. */
+export function warnOfRemovedTag(run: Run, normals: readonly Run[]): string | undefined {
+  const change = listUnusualChanges(run, normals).find(isRemovedTag);
+  if (!change) return undefined;
+  const { history, property } = change;
+  return line`The command removed the ${property} of ${history.name}, as the normal run never did.`;
+}
+
+const isRemovedTag = ({ history, property }: Change): boolean =>
+  property.startsWith(TAG_PROPERTY) && history.left[property] === '';
+
+function listUnusualChanges({ resources = {} }: Run, normals: readonly Run[]): Change[] {
+  return Object.entries(resources).flatMap(([arn, history]) => {
     const usual = normals.map((normal) => normal.resources?.[arn]);
-    const property = Object.keys(history.left).find((name) => isUnusual(name, history, usual));
-    if (property === undefined) continue;
-    return { violation: 'changed state', reason: describeChange(history, property) };
-  }
-  return undefined;
+    return Object.keys(history.left)
+      .filter((property) => isUnusual(property, history, usual))
+      .map((property) => ({ history, property }));
+  });
 }
 
 /** The normal run may pass through a smaller cluster, which is no state to leave it in. */
@@ -87,7 +108,7 @@ function isUnusual(
   return isSteady && !valuesByRun.flat().includes(left[property] ?? '');
 }
 
-function describeChange({ name, left }: ResourceHistory, property: string): string {
+function describeChange({ history: { name, left }, property }: Change): string {
   const value = left[property] ?? '';
   const never = 'as the normal run never did';
   if (property === 'state') return line`It left ${name} in the state ${value}, ${never}.`;

@@ -21,7 +21,22 @@ export function listVaryingWork(normals: readonly Run[]): string[] {
   return Object.keys(counts[0] ?? {}).filter(varies);
 }
 
-export function listMissingWork(run: Run, normals: readonly Run[]): Shortfall[] {
+/** Many programs set tags only if they can, and go on without them. */
+const isTagging = ({ call }: Shortfall): boolean => call.endsWith(':TagResource');
+
+export const listMissingWork = (run: Run, normals: readonly Run[]): Shortfall[] =>
+  listShortfalls(run, normals).filter((shortfall) => !isTagging(shortfall));
+
+export function warnOfMissingTags(run: Run, normals: readonly Run[]): string | undefined {
+  const shortfall = listShortfalls(run, normals).find(isTagging);
+  if (!shortfall) return undefined;
+  return (
+    `The command exited with 0, but left tags unset (${shortfall.succeeded} of the normal run's ` +
+    `${shortfall.of} calls of TagResource succeeded). That matters if a policy depends on them.`
+  );
+}
+
+function listShortfalls(run: Run, normals: readonly Run[]): Shortfall[] {
   const [normal] = normals;
   const varying = listVaryingWork(normals);
   const done = countWork(run);
