@@ -269,7 +269,7 @@ export const GROUPS = [
       'test/verdicts/xks-check/judge.test.ts',
       'test/verdicts/check/summary-text.test.ts',
       'test/verdicts/check/report-markup.test.ts',
-      'test/verdicts/drill/symptoms.test.ts',
+      'test/verdicts/drill/findings/symptoms.test.ts',
     ],
   },
   {

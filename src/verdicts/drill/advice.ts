@@ -1,5 +1,5 @@
 // What a row of a drill tells the reader to do, and what it warns of.
-import { PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
+import { nameInit, PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
 import type { AddingChange, FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
@@ -16,6 +16,16 @@ const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
   'login-lost',
   'kms-hangs',
   'library-stuck',
+]);
+/** The failures that are over after a moment, so that one loop of retries can survive them all. */
+const TEMPORARY: ReadonlySet<FailureName> = new Set([
+  'hsms-away',
+  'session-lost',
+  'login-lost',
+  'cloudhsm-throttles',
+  'kms-throttles',
+  'kms-internal-error',
+  'response-lost',
 ]);
 const ONLY_REPEAT =
   'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
@@ -47,8 +57,13 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
 
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
-interface Diagnosis extends Pick<Verdict, 'symptom'> {
+/** A lack of the program that several failures reveal, although each has its own advice. */
+export type CommonCause = 'failover' | 'no reconnection' | 'no retry';
+
+export interface Diagnosis extends Pick<Verdict, 'symptom'> {
   readonly advice: string;
+  /** Saved reports do not have it */
+  readonly commonCause?: CommonCause | undefined;
 }
 
 /** Leaves out what the program already does. */
@@ -58,14 +73,46 @@ export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnos
   if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
   if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
-  if (recovery?.shortfall && !recovery.lastingError) return { advice: KEEP_CALLING };
+  if (callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
   if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {
     return { symptom: 'fails after recovering', advice: LOOK_ELSEWHERE };
   }
-  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return { advice: ONLY_REPEAT };
+  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run))
+    return { advice: ONLY_REPEAT, commonCause: 'no retry' };
   const { advice, jceAdvice = advice } = FAILURES[name];
-  return { advice: run.hasStruckJce ? jceAdvice : advice };
+  const commonCause = findCommonCause(name, verdict, run);
+  return { advice: run.hasStruckJce ? jceAdvice : advice, commonCause };
+}
+
+function findCommonCause(
+  name: FailureName,
+  { result }: Verdict,
+  { aftermath }: ObservedRun,
+): CommonCause | undefined {
+  if (result === 'hung') return undefined;
+  if (name === 'hsm-dies' || name === 'hsm-hangs') return 'failover';
+  if (!TEMPORARY.has(name)) return undefined;
+  const keepsFailing = aftermath !== undefined && aftermath.errors.length > 0;
+  return NEED_REPAIR.has(name) && keepsFailing ? 'no reconnection' : 'no retry';
+}
+
+/** An operation that has stopped at an error does not work again. */
+function callsLessOften({ recovery }: Verdict, { aftermath }: ObservedRun): boolean {
+  if (!recovery?.shortfall || recovery.lastingError) return false;
+  return !aftermath?.stalled.includes(nameInit(recovery.shortfall.call));
+}
+
+const ACCEPT_RESULT =
+  'If you intend this result, save the report with --report, and accept it with --baseline.';
+
+/** A program may have its reasons to hide an error or to leave work out, but not to do damage. */
+export function suggestBaseline(
+  row: Verdict & { readonly unfinished?: true | undefined },
+): string[] {
+  const { result, violation, unfinished } = row;
+  const mayBeIntended = violation ? violation === 'hidden error' : unfinished;
+  return result === 'failed' && mayBeIntended ? [ACCEPT_RESULT] : [];
 }
 
 function failsAfterRetrying(verdict: Verdict, { run, normal }: Runs): boolean {

@@ -8,7 +8,7 @@ import { nameForJava } from '../runner/java-names.js';
 import { isForPkcs11 } from '../runner/prepared-command.js';
 import { explainIdleRole } from '../runner/role-report.js';
 import type { ObservedRun } from './observed-run.js';
-import { formatLastProbe } from './row-finding.js';
+import { formatLastProbe } from './findings/row-finding.js';
 import { formatExit } from './row-text.js';
 import type { Drill } from './runs.js';
 import { scheduleRuns, type Schedule } from './schedule.js';

@@ -5,8 +5,8 @@ import { EXIT, table } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { formatTried, formatUntried } from './places/coverage-text.js';
-import { groupBy } from '../../core/text/group-by.js';
-import { formatDetails, formatOutput } from './row-finding.js';
+import { formatCauses } from './findings/causes.js';
+import { formatDetails, formatOutput } from './findings/row-finding.js';
 import { formatPlace, formatResult } from './row-text.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
 import type { DrillReport, DrillRow } from './rows.js';
@@ -90,17 +90,6 @@ function formatTable(rows: readonly DrillRow[]): string | undefined {
 const isPlainPass = (row: DrillRow): boolean =>
   row.result === 'passed' && !needsAttention(row) && !row.warning;
 
-/** The rows of one failure that have the same result and advice are explained once. */
-function formatAllDetails(rows: readonly DrillRow[]): string[] {
-  const alike = groupBy(rows, (row) =>
-    JSON.stringify([row.failure, row.result, row.violation, row.run?.code, row.advice]),
-  );
-  return [...alike.values()].flatMap(([first, ...others]) => {
-    const same = others.map((row) => `  The same happens at ${formatPlace(row)}.`);
-    return first ? [formatDetails(first), ...same].join('\n') : [];
-  });
-}
-
 export function formatReport(report: DrillReport, { listsPasses = true } = {}): string {
   const { stopped, normal, rows } = report;
   const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
@@ -121,8 +110,8 @@ export function formatReport(report: DrillReport, { listsPasses = true } = {}): 
   ];
   return [
     formatTable(listed),
-    ...formatAllDetails(explained.filter(isNewFailure)),
-    ...formatAllDetails(explained.filter((row) => !isNewFailure(row))),
+    ...formatCauses(explained.filter(isNewFailure)),
+    ...formatCauses(explained.filter((row) => !isNewFailure(row))),
     ...new Set(warned.map(({ warning }) => `Warning: ${warning}`)),
     ...remarks,
     explainNoPass(report),

@@ -11,7 +11,13 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
 import { isForServer, type DrillPlan } from './plan.js';
-import { advise, judgeRepetition, type PossibleRetry } from './advice.js';
+import {
+  advise,
+  judgeRepetition,
+  suggestBaseline,
+  type Diagnosis,
+  type PossibleRetry,
+} from './advice.js';
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findDamage } from './judge/damage.js';
@@ -42,7 +48,7 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
   output,
 });
 
-export interface DrillRow extends Verdict {
+export interface DrillRow extends Verdict, Diagnosis {
   readonly failure: FailureName;
   readonly description: string;
   /** the call, key and process, unless the row has several places or no run */
@@ -76,7 +82,6 @@ export interface DrillRow extends Verdict {
   /** what the program that got the failure did next */
   readonly later: readonly LaterCalls[];
   readonly warning?: string | undefined;
-  readonly advice: string;
   /** the command line that repeats only this failure */
   readonly repeat: string;
 }
@@ -106,9 +111,17 @@ export interface DrillReport
 
 /** The report in its released format, whose rows lack the fields for Keyspan's own use. */
 export function toSavedReport(report: DrillReport): DrillReport {
-  const unsaved = { symptom: undefined, possibleRetry: undefined, hitPlace: undefined };
-  return { ...report, rows: report.rows.map((row) => ({ ...row, ...unsaved })) };
+  return { ...report, rows: report.rows.map(toSavedRow) };
 }
+
+const toSavedRow = (row: DrillRow): DrillRow => ({
+  ...row,
+  advice: [row.advice, ...suggestBaseline(row)].join(' '),
+  symptom: undefined,
+  commonCause: undefined,
+  possibleRetry: undefined,
+  hitPlace: undefined,
+});
 
 /** The row of a failure that has had no run. */
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {

@@ -28,7 +28,7 @@ function formatPlace(place: UntriedPlace): string {
   return words.filter(Boolean).join(' ');
 }
 
-function formatNames(all: readonly string[]): string {
+export function formatNames(all: readonly string[]): string {
   const names = [...new Set(all)];
   const hidden = names.length - NAMES_SHOWN;
   return names.slice(0, NAMES_SHOWN).join(', ') + (hidden > 0 ? ` and ${hidden} more` : '');

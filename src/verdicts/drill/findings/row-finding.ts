@@ -1,20 +1,21 @@
 // Explains a row of a drill that needs attention.
-import { findFailedState } from '../../core/faults/failed-states.js';
-import { LIMITS } from '../../core/limits.js';
-import { line, printable, printableLines } from '../../core/text/printable-text.js';
-import type { FiredFailure, UnreadPages } from '../../protocol/keyspan/drill/drill.js';
-import { formatFinding, indent, type FindingText } from '../finding-text.js';
-import { listLastLines } from '../runner/output-log.js';
-import { FAILURES } from './failures.js';
+import { findFailedState } from '../../../core/faults/failed-states.js';
+import { LIMITS } from '../../../core/limits.js';
+import { line, printable, printableLines } from '../../../core/text/printable-text.js';
+import type { FiredFailure, UnreadPages } from '../../../protocol/keyspan/drill/drill.js';
+import { formatFinding, indent, type FindingText } from '../../finding-text.js';
+import { listLastLines } from '../../runner/output-log.js';
+import { suggestBaseline } from '../advice.js';
+import { FAILURES } from '../failures.js';
 import { formatLaterCalls } from './later-calls.js';
-import { formatCall, formatResult } from './row-text.js';
-import { hasFailed } from './outcome.js';
-import { nameCall } from './call-names.js';
-import type { DrillRow } from './rows.js';
-import { describeLastingError } from './judge/warnings.js';
+import { formatCall, formatResult } from '../row-text.js';
+import { hasFailed } from '../outcome.js';
+import { nameCall } from '../call-names.js';
+import type { DrillRow } from '../rows.js';
+import { describeLastingError } from '../judge/warnings.js';
 import { adviseOperator, describeSymptom } from './symptoms.js';
-import { describeUnreadPages, hasIgnoredList } from './judge/unread-pages.js';
-import { hasNotRecovered } from './verdict.js';
+import { describeUnreadPages, hasIgnoredList } from '../judge/unread-pages.js';
+import { hasNotRecovered } from '../verdict.js';
 
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
 
@@ -29,10 +30,12 @@ const SERVER_SCRIPT =
   'If the command only sends requests to a server, which may lose some, add --must-recover.';
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
+export const nameSeverity = (row: DrillRow): string => (hasFailed(row) ? 'Failed' : 'Warning');
+
 export function formatDetails(row: DrillRow): string {
   const { title, seen, why, fix } = explainRow(row);
   const lines = formatFinding({
-    severity: hasFailed(row) ? 'Failed' : 'Warning',
+    severity: nameSeverity(row),
     id: row.failure,
     title,
     seen: [
@@ -46,10 +49,13 @@ export function formatDetails(row: DrillRow): string {
     why,
     fix,
   });
-  // the command may contain a script of several lines, which must stay as it is to be copied
-  if (row.run) lines.push(`  To repeat: ${printableLines(row.repeat)}`);
+  if (row.run) lines.push(formatRepeat(row));
   return lines.join('\n');
 }
+
+/** The command may contain a script of several lines, which must stay as it is to be copied. */
+export const formatRepeat = ({ repeat }: DrillRow): string =>
+  `  To repeat: ${printableLines(repeat)}`;
 
 function explainRow(row: DrillRow): Explanation {
   const { injected, description, reason } = row;
@@ -76,7 +82,9 @@ function explainRow(row: DrillRow): Explanation {
     why: [FAILURES[row.failure].cause],
     fix: [
       row.advice,
-      ...(row.violation ? [] : [...suggestOtherCauses(row), ...adviseOperator(row)]),
+      ...(row.violation ? [] : suggestOtherCauses(row)),
+      ...suggestBaseline(row),
+      ...(row.violation ? [] : adviseOperator(row)),
     ],
   };
 }
@@ -94,11 +102,11 @@ function explainShortPages(row: DrillRow, fired: FiredFailure, unread: UnreadPag
       describeUnreadPages(call, unread),
     ],
     why: [FAILURES[row.failure].cause],
-    fix: [row.advice],
+    fix: [row.advice, ...suggestBaseline(row)],
   };
 }
 
-function suggestOtherCauses({ recovery, run, probes, possibleRetry }: DrillRow): string[] {
+export function suggestOtherCauses({ recovery, run, probes, possibleRetry }: DrillRow): string[] {
   if (probes) return hasNotRecovered(recovery) ? [MORE_TIME] : [];
   if (run?.code === 0 && recovery?.recovered) return [SERVER_SCRIPT];
   if (!possibleRetry || !recovery?.recovered || recovery.restarted) return [];
@@ -128,12 +136,16 @@ function explainMiss({ run, required, failure, probes }: DrillRow): Explanation 
   };
 }
 
-function explainInjection(row: DrillRow, { call, error, program }: FiredFailure): string[] {
+export function describeOutcome({ call, error }: FiredFailure): string {
   const verb = findFailedState(call) === error ? 'began work that ended as' : 'got';
-  const outcome = error ? `${verb} ${error}` : 'succeeded';
+  return error ? `${verb} ${error}` : 'succeeded';
+}
+
+function explainInjection(row: DrillRow, fired: FiredFailure): string[] {
+  const { program } = fired;
   const place = program === undefined ? '' : ` in ${program}`;
   return [
-    `${formatCall(row)} ${outcome}${place}.`,
+    `${formatCall(row)} ${describeOutcome(fired)}${place}.`,
     ...formatLaterCalls(row),
     ...(row.unfinished && row.warning ? [row.warning] : []),
     ...explainRecovery(row),

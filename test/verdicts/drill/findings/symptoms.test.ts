@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { formatDetails } from '../../../src/verdicts/drill/row-finding.js';
-import { judgeRun, toSavedReport } from '../../../src/verdicts/drill/rows.js';
+import { formatDetails } from '../../../../src/verdicts/drill/findings/row-finding.js';
+import { judgeRun, toSavedReport } from '../../../../src/verdicts/drill/rows.js';
 
 const call = 'kms:Sign';
 const normal = {

@@ -1,11 +1,11 @@
 // Says which calls a program made after the injected failure.
-import type { LaterCalls } from '../../protocol/keyspan/drill/drill.js';
-import { table } from '../../terminal/output.js';
-import { indent } from '../finding-text.js';
-import { nameForJava } from '../runner/java-names.js';
-import { formatCall } from './row-text.js';
-import { nameCall } from './call-names.js';
-import type { DrillRow } from './rows.js';
+import type { LaterCalls } from '../../../protocol/keyspan/drill/drill.js';
+import { table } from '../../../terminal/output.js';
+import { indent } from '../../finding-text.js';
+import { nameForJava } from '../../runner/java-names.js';
+import { formatCall } from '../row-text.js';
+import { nameCall } from '../call-names.js';
+import type { DrillRow } from '../rows.js';
 
 const ROWS_SHOWN_MAX = 8;
 

@@ -1,7 +1,7 @@
 // What a program did wrong after a failure, as someone who runs the program sees it.
-import type { FailureName } from '../../protocol/keyspan/drill/drill.js';
-import type { DrillRow } from './rows.js';
-import { hasNotRecovered } from './verdict.js';
+import type { FailureName } from '../../../protocol/keyspan/drill/drill.js';
+import type { DrillRow } from '../rows.js';
+import { hasNotRecovered } from '../verdict.js';
 
 interface Symptom {
   readonly title: string;
@@ -79,15 +79,21 @@ const VIOLATIONS: Readonly<Record<NonNullable<DrillRow['violation']>, string>> =
   'hidden error': 'The command fails without showing the error',
 };
 
-export function describeSymptom(row: DrillRow): string {
-  const title = row.violation ? VIOLATIONS[row.violation] : findSymptom(row).title;
-  return `${title} when ${row.description}`;
-}
+export const nameSymptom = (row: DrillRow): string =>
+  row.violation ? VIOLATIONS[row.violation] : findSymptom(row).title;
+
+export const describeSymptom = (row: DrillRow): string =>
+  `${nameSymptom(row)} when ${row.description}`;
+
+export const WITHOUT_CODE = "If you cannot change the program's code:";
 
 /** Advises someone who runs the program, but did not write it. */
-export function adviseOperator(row: DrillRow): string[] {
-  const { workaround } = findSymptom(row);
-  const firstStep = FIRST_STEPS[row.failure];
-  const steps = firstStep ? [firstStep, workaround] : [workaround];
-  return ["If you cannot change the program's code:", ...steps.map((step) => `- ${step}`)];
+export function listWorkarounds(rows: readonly DrillRow[]): string[] {
+  const firstSteps = rows.flatMap(({ failure }) => FIRST_STEPS[failure] ?? []);
+  return [...new Set([...firstSteps, ...rows.map((row) => findSymptom(row).workaround)])];
 }
+
+export const adviseOperator = (row: DrillRow): string[] => [
+  WITHOUT_CODE,
+  ...listWorkarounds([row]).map((step) => `- ${step}`),
+];

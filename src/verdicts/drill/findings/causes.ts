@@ -1,0 +1,52 @@
+// Explains the rows of a drill with one block for each cause.
+import { groupBy } from '../../../core/text/group-by.js';
+import { printable } from '../../../core/text/printable-text.js';
+import type { CommonCause } from '../advice.js';
+import { showsNothing } from '../outcome.js';
+import { formatNames } from '../places/coverage-text.js';
+import { formatPlace } from '../row-text.js';
+import type { DrillRow } from '../rows.js';
+import { formatCommonCause, type Rows } from './common-cause.js';
+import { formatDetails } from './row-finding.js';
+
+/** All other causes are more particular, and come before these. */
+const ORDER: readonly (CommonCause | undefined)[] = [
+  undefined,
+  'failover',
+  'no reconnection',
+  'no retry',
+];
+
+/** A row with a reason of its own needs a block that shows it. */
+function getCommonCause(row: DrillRow): CommonCause | undefined {
+  const hasOwnReason = row.reason !== undefined && row.symptom !== 'server exits';
+  return showsNothing(row) || hasOwnReason ? undefined : row.commonCause;
+}
+
+function identifyCause(row: DrillRow): string {
+  const { result, violation, reason, advice, failure, run } = row;
+  if (!run) return failure;
+  if (showsNothing(row)) return JSON.stringify([result, reason, run.code]);
+  if (violation) return JSON.stringify([violation, reason]);
+  return getCommonCause(row) ?? JSON.stringify([result, advice]);
+}
+
+export function formatCauses(rows: readonly DrillRow[]): string[] {
+  const groups = [...groupBy(rows, identifyCause).values()];
+  const rank = ([first]: Rows): number => ORDER.indexOf(getCommonCause(first));
+  return groups.toSorted((a, b) => rank(a) - rank(b)).map(formatGroup);
+}
+
+function formatGroup(rows: Rows): string {
+  const [first, ...others] = rows;
+  const cause = getCommonCause(first);
+  const differs = ({ failure, advice }: DrillRow): boolean =>
+    failure !== first.failure || advice !== first.advice;
+  if (cause && others.some(differs)) return formatCommonCause(cause, rows);
+  const byFailure = groupBy(others, ({ description }) => description);
+  const same = [...byFailure].map(([description, alike]) => {
+    const when = description === first.description ? '' : ` when ${description},`;
+    return printable(`  The same happens${when} at ${formatNames(alike.map(formatPlace))}.`);
+  });
+  return [formatDetails(first), ...same].join('\n');
+}

@@ -1,0 +1,83 @@
+// One short block for the rows of several failures that reveal the same lack in a program.
+import { groupBy } from '../../../core/text/group-by.js';
+import { formatFinding } from '../../finding-text.js';
+import { listLastLines } from '../../runner/output-log.js';
+import { suggestBaseline, type CommonCause } from '../advice.js';
+import { formatPlace } from '../row-text.js';
+import type { DrillRow } from '../rows.js';
+import { formatLaterCalls } from './later-calls.js';
+import {
+  describeOutcome,
+  formatLastProbe,
+  formatRepeat,
+  nameSeverity,
+  suggestOtherCauses,
+} from './row-finding.js';
+import { listWorkarounds, WITHOUT_CODE } from './symptoms.js';
+
+export type Rows = readonly [DrillRow, ...DrillRow[]];
+
+const CAUSES: Readonly<Record<CommonCause, { readonly title: string; readonly why: string }>> = {
+  failover: {
+    title: 'The program does not survive a failover to another HSM',
+    why: 'AWS replaces HSMs while your program is running, and only token keys are on every HSM.',
+  },
+  'no reconnection': {
+    title: 'The program keeps failing after it has lost its session or login',
+    why: 'A short network fault can end a session or a login, and neither returns by itself.',
+  },
+  'no retry': {
+    title: 'The program gives up at a temporary error',
+    why: 'Each of these errors can occur in production, and is over after a moment.',
+  },
+};
+
+const listFailures = (rows: readonly DrillRow[]): string =>
+  [...new Set(rows.map(({ failure }) => failure))].join(', ');
+
+export function formatCommonCause(cause: CommonCause, rows: Rows): string {
+  const example = rows.find(({ injected }) => injected?.error !== undefined) ?? rows[0];
+  const byAdvice = groupBy(rows, ({ advice }) => advice);
+  const lines = formatFinding({
+    severity: nameSeverity(example),
+    id: listFailures(rows),
+    title: CAUSES[cause].title,
+    seen: [
+      `${rows.length} rows have this cause. ${describeExample(example)}`,
+      ...(needsLaterCalls(cause, example) ? formatLaterCalls(example) : []),
+      ...(example.reason ? [example.reason] : []),
+      ...(example.unfinished && example.warning ? [example.warning] : []),
+      ...(example.probes ? formatLastProbe(example.probes) : []),
+      ...quoteOutput(example),
+    ],
+    why: [CAUSES[cause].why],
+    fix: [
+      ...[...byAdvice].map(([advice, alike]) => `For ${listFailures(alike)}: ${advice}`),
+      ...new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]),
+      [WITHOUT_CODE, ...listWorkarounds(rows)].join(' '),
+    ],
+  });
+  return [...lines, formatRepeat(example)].join('\n');
+}
+
+function describeExample(row: DrillRow): string {
+  const { injected, description } = row;
+  const outcome = injected ? describeOutcome(injected) : 'failed';
+  const test = injected?.test === undefined ? '' : ` The test is ${injected.test}.`;
+  return `When ${description}, for example, ${formatPlace(row)} ${outcome}.${test}`;
+}
+
+/** In the other cases, the injected error says it all. */
+const needsLaterCalls = (cause: CommonCause, { injected }: DrillRow): boolean =>
+  cause === 'no reconnection' || injected?.error === undefined;
+
+/** Quotes the first line that names the error, or else the last. A repetition shows more. */
+function quoteOutput({ run, injected }: DrillRow): string[] {
+  if (!run || run.output.trim() === '') return [];
+  const error = injected?.error;
+  const mention = error && run.excerpt?.split('\n').find((text) => text.includes(error));
+  const quote = mention
+    ? `The command printed "${mention.trim()}".`
+    : `The command's last line is "${listLastLines(run.output).at(-1)?.trim()}".`;
+  return [run.outputFile ? `${quote} The whole output is in ${run.outputFile}` : quote];
+}
