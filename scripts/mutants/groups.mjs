@@ -265,6 +265,8 @@ export const GROUPS = [
     tests: [
       'test/verdicts/check/verdict.test.ts',
       'test/verdicts/drill/verdict.test.ts',
+      'test/verdicts/drill/judge/fallback.test.ts',
+      'test/verdicts/drill/judge/warnings.test.ts',
       'test/verdicts/permissions/verdict.test.ts',
       'test/verdicts/xks-check/judge.test.ts',
       'test/verdicts/check/summary-text.test.ts',

@@ -17,6 +17,8 @@ const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
   'kms-hangs',
   'library-stuck',
 ]);
+/** The failures that cost a program its session keys, but not its sessions. */
+const FAIL_OVER: ReadonlySet<FailureName> = new Set(['hsm-dies', 'hsm-hangs']);
 /** The failures that are over after a moment, so that one loop of retries can survive them all. */
 const TEMPORARY: ReadonlySet<FailureName> = new Set([
   'hsms-away',
@@ -58,7 +60,7 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
 /** A lack of the program that several failures reveal, although each has its own advice. */
-export type CommonCause = 'failover' | 'no reconnection' | 'no retry';
+export type CommonCause = 'failover' | 'temporary error';
 
 export interface Diagnosis extends Pick<Verdict, 'symptom'> {
   readonly advice: string;
@@ -72,29 +74,23 @@ export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnos
   const { recovery, violation } = verdict;
   if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
-  if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
+  if (recovery?.keepsDeadSession && !FAIL_OVER.has(name)) return { advice: DROP_SESSION };
   if (callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
   if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {
     return { symptom: 'fails after recovering', advice: LOOK_ELSEWHERE };
   }
   if (NEED_REPAIR.has(name) && hasReconnected(verdict, run))
-    return { advice: ONLY_REPEAT, commonCause: 'no retry' };
+    return { advice: ONLY_REPEAT, commonCause: 'temporary error' };
   const { advice, jceAdvice = advice } = FAILURES[name];
-  const commonCause = findCommonCause(name, verdict, run);
+  const commonCause = findCommonCause(name, verdict);
   return { advice: run.hasStruckJce ? jceAdvice : advice, commonCause };
 }
 
-function findCommonCause(
-  name: FailureName,
-  { result }: Verdict,
-  { aftermath }: ObservedRun,
-): CommonCause | undefined {
+function findCommonCause(name: FailureName, { result }: Verdict): CommonCause | undefined {
   if (result === 'hung') return undefined;
-  if (name === 'hsm-dies' || name === 'hsm-hangs') return 'failover';
-  if (!TEMPORARY.has(name)) return undefined;
-  const keepsFailing = aftermath !== undefined && aftermath.errors.length > 0;
-  return NEED_REPAIR.has(name) && keepsFailing ? 'no reconnection' : 'no retry';
+  if (FAIL_OVER.has(name)) return 'failover';
+  return TEMPORARY.has(name) ? 'temporary error' : undefined;
 }
 
 /** An operation that has stopped at an error does not work again. */

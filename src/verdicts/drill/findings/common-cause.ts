@@ -1,5 +1,6 @@
 // One short block for the rows of several failures that reveal the same lack in a program.
 import { groupBy } from '../../../core/text/group-by.js';
+import { CLEANS_UP } from '../../../protocol/keyspan/drill/call-kinds.js';
 import { formatFinding } from '../../finding-text.js';
 import { listLastLines } from '../../runner/output-log.js';
 import { suggestBaseline, type CommonCause } from '../advice.js';
@@ -22,12 +23,8 @@ const CAUSES: Readonly<Record<CommonCause, { readonly title: string; readonly wh
     title: 'The program does not survive a failover to another HSM',
     why: 'AWS replaces HSMs while your program is running, and only token keys are on every HSM.',
   },
-  'no reconnection': {
-    title: 'The program keeps failing after it has lost its session or login',
-    why: 'A short network fault can end a session or a login, and neither returns by itself.',
-  },
-  'no retry': {
-    title: 'The program gives up at a temporary error',
+  'temporary error': {
+    title: 'The program does not handle temporary errors',
     why: 'Each of these errors can occur in production, and is over after a moment.',
   },
 };
@@ -38,6 +35,7 @@ const listFailures = (rows: readonly DrillRow[]): string =>
 export function formatCommonCause(cause: CommonCause, rows: Rows): string {
   const example = rows.find(({ injected }) => injected?.error !== undefined) ?? rows[0];
   const byAdvice = groupBy(rows, ({ advice }) => advice);
+  const hints = new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]);
   const lines = formatFinding({
     severity: nameSeverity(example),
     id: listFailures(rows),
@@ -53,7 +51,7 @@ export function formatCommonCause(cause: CommonCause, rows: Rows): string {
     why: [CAUSES[cause].why],
     fix: [
       ...[...byAdvice].map(([advice, alike]) => `For ${listFailures(alike)}: ${advice}`),
-      ...new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]),
+      ...(hints.size > 0 ? [[...hints].join(' ')] : []),
       [WITHOUT_CODE, ...listWorkarounds(rows)].join(' '),
     ],
   });
@@ -67,9 +65,11 @@ function describeExample(row: DrillRow): string {
   return `When ${description}, for example, ${formatPlace(row)} ${outcome}.${test}`;
 }
 
-/** In the other cases, the injected error says it all. */
-const needsLaterCalls = (cause: CommonCause, { injected }: DrillRow): boolean =>
-  cause === 'no reconnection' || injected?.error === undefined;
+/** The injected error says it all, unless there was none, or the program kept trying in vain. */
+function needsLaterCalls(cause: CommonCause, { injected, later }: DrillRow): boolean {
+  if (cause === 'failover') return injected?.error === undefined;
+  return later.some(({ call, error }) => error !== undefined && !CLEANS_UP.test(call));
+}
 
 /** Quotes the first line that names the error, or else the last. A repetition shows more. */
 function quoteOutput({ run, injected }: DrillRow): string[] {

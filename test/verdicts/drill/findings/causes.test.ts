@@ -85,8 +85,12 @@ test('the same damage after several failures is explained once, and other damage
   ]);
 });
 
-test('an operation that has stopped at an error is not said to work again', () => {
-  const errors = [{ call: 'C_Encrypt', error: 'CKR_DEVICE_REMOVED', count: 1, unavoidable: 1 }];
+test.each([
+  ['once', 1],
+  ['until the end', 6],
+])('a session key that fails %s after a failover gets the advice for that', (_, count) => {
+  const series = { count, unavoidable: 1, relapses: count - 1, lastAt: 0, longestGap: 0 };
+  const errors = [{ call: 'C_Encrypt', error: 'CKR_DEVICE_REMOVED', ...series }];
   const aftermath = { ...NO_CALLS, errors, stalled: ['C_EncryptInit'] };
   const run = { code: 1, fired: { call: 'C_Sign' }, aftermath };
   const row = judgeRow('hsm-dies', { run, normal: { completed: { C_Encrypt: 8 } } });
