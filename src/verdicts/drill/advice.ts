@@ -47,8 +47,8 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
   'deleted key': 'Delete a key only after every request that needs it has succeeded.',
   'changed state':
     'Stop before the next change, or undo the changes that depend on the failed request. Do not ' +
-    'take an unexpected error for an answer, such as "not found". Remove a resource only once its ' +
-    'replacement works.',
+    'take an unexpected error for an answer, such as "not found". Remove a resource only once ' +
+    'its replacement works.',
   'refused fallback':
     'Correct the request that the program sends after the error, and give that code a test. In ' +
     "another region, for example, it must name that region's key, and not the first one's ARN.",

@@ -32,7 +32,8 @@ const DELETE_NEXT = 'await kms.scheduleKeyDeletion({ KeyId: next }); console.err
 const ORDERS = 'DescribeKey';
 
 const fallBackTo = (alias: string): string =>
-  `console.error(error.name); await kms.reEncrypt({ CiphertextBlob, DestinationKeyId: '${alias}' });`;
+  `console.error(error.name);
+    await kms.reEncrypt({ CiphertextBlob, DestinationKeyId: '${alias}' });`;
 
 type Twin = [handling: Handling, row: object];
 

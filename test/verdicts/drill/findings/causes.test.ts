@@ -1,4 +1,4 @@
-// How a report groups and orders its rows. After a change, run this with --update and read the diff.
+// How a report groups and orders its rows. After a change, use --update and read the diff.
 import { expect, test } from 'vitest';
 import type { FailureName } from '../../../../src/protocol/keyspan/drill/drill.js';
 import { formatCauses } from '../../../../src/verdicts/drill/findings/causes.js';
