@@ -26,9 +26,12 @@ function identifyCause(row: DrillRow): string {
   return getCommonCause(row) ?? JSON.stringify([result, advice]);
 }
 
+/** Rows that show nothing about the program come last. */
+const rank = ([first]: Rows): number =>
+  showsNothing(first) ? ORDER.length : ORDER.indexOf(getCommonCause(first));
+
 export function formatCauses(rows: readonly DrillRow[]): string[] {
   const groups = [...groupBy(rows, identifyCause).values()];
-  const rank = ([first]: Rows): number => ORDER.indexOf(getCommonCause(first));
   return groups.toSorted((a, b) => rank(a) - rank(b)).map(formatGroup);
 }
 
