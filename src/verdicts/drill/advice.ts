@@ -1,5 +1,5 @@
 // What a row of a drill tells the reader to do, and what it warns of.
-import { PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
+import { nameInit, PKCS11_CREATIONS } from '../../protocol/keyspan/drill/call-kinds.js';
 import type { AddingChange, FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
@@ -16,6 +16,18 @@ const NEED_REPAIR: ReadonlySet<FailureName> = new Set([
   'login-lost',
   'kms-hangs',
   'library-stuck',
+]);
+/** The failures that cost a program its session keys, but not its sessions. */
+const FAIL_OVER: ReadonlySet<FailureName> = new Set(['hsm-dies', 'hsm-hangs']);
+/** The failures that are over after a moment, so that one loop of retries can survive them all. */
+const TEMPORARY: ReadonlySet<FailureName> = new Set([
+  'hsms-away',
+  'session-lost',
+  'login-lost',
+  'cloudhsm-throttles',
+  'kms-throttles',
+  'kms-internal-error',
+  'response-lost',
 ]);
 const ONLY_REPEAT =
   'The program recovers by itself. If it must not lose a request, let it also repeat the ' +
@@ -35,7 +47,11 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
   'deleted key': 'Delete a key only after every request that needs it has succeeded.',
   'changed state':
     'Stop before the next change, or undo the changes that depend on the failed request. Do not ' +
-    'take an unexpected error for an answer, such as "not found".',
+    'take an unexpected error for an answer, such as "not found". Remove a resource only once ' +
+    'its replacement works.',
+  'refused fallback':
+    'Correct the request that the program sends after the error, and give that code a test. In ' +
+    "another region, for example, it must name that region's key, and not the first one's ARN.",
   'hidden error':
     'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
     "program cannot go on, print the error's code or message, or AWS's name for the state.",
@@ -43,8 +59,13 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
 
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
-interface Diagnosis extends Pick<Verdict, 'symptom'> {
+/** A lack of the program that several failures reveal, although each has its own advice. */
+export type CommonCause = 'failover' | 'temporary error';
+
+export interface Diagnosis extends Pick<Verdict, 'symptom'> {
   readonly advice: string;
+  /** Saved reports do not have it */
+  readonly commonCause?: CommonCause | undefined;
 }
 
 /** Leaves out what the program already does. */
@@ -53,15 +74,41 @@ export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnos
   const { recovery, violation } = verdict;
   if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
-  if (recovery?.keepsDeadSession) return { advice: DROP_SESSION };
-  if (recovery?.shortfall && !recovery.lastingError) return { advice: KEEP_CALLING };
+  if (recovery?.keepsDeadSession && !FAIL_OVER.has(name)) return { advice: DROP_SESSION };
+  if (callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
   if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {
     return { symptom: 'fails after recovering', advice: LOOK_ELSEWHERE };
   }
-  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run)) return { advice: ONLY_REPEAT };
+  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run))
+    return { advice: ONLY_REPEAT, commonCause: 'temporary error' };
   const { advice, jceAdvice = advice } = FAILURES[name];
-  return { advice: run.hasStruckJce ? jceAdvice : advice };
+  const commonCause = findCommonCause(name, verdict);
+  return { advice: run.hasStruckJce ? jceAdvice : advice, commonCause };
+}
+
+function findCommonCause(name: FailureName, { result }: Verdict): CommonCause | undefined {
+  if (result === 'hung') return undefined;
+  if (FAIL_OVER.has(name)) return 'failover';
+  return TEMPORARY.has(name) ? 'temporary error' : undefined;
+}
+
+/** An operation that has stopped at an error does not work again. */
+function callsLessOften({ recovery }: Verdict, { aftermath }: ObservedRun): boolean {
+  if (!recovery?.shortfall || recovery.lastingError) return false;
+  return !aftermath?.stalled.includes(nameInit(recovery.shortfall.call));
+}
+
+const ACCEPT_RESULT =
+  'If you intend this result, save the report with --report, and accept it with --baseline.';
+
+/** A program may have its reasons to hide an error or to leave work out, but not to do damage. */
+export function suggestBaseline(
+  row: Verdict & { readonly unfinished?: true | undefined },
+): string[] {
+  const { result, violation, unfinished } = row;
+  const mayBeIntended = violation ? violation === 'hidden error' : unfinished;
+  return result === 'failed' && mayBeIntended ? [ACCEPT_RESULT] : [];
 }
 
 function failsAfterRetrying(verdict: Verdict, { run, normal }: Runs): boolean {

@@ -24,7 +24,10 @@ import { Subsets } from './subsets/subsets.js';
 /** Whether a row has failed only by its comparison with the normal run. */
 const dependsOnNormalRun = ({ result, unfinished, violation }: DrillRow): boolean =>
   result === 'failed' &&
-  (unfinished === true || violation === 'changed state' || violation === 'deleted key');
+  (unfinished === true ||
+    violation === 'changed state' ||
+    violation === 'deleted key' ||
+    violation === 'refused fallback');
 
 /** The markers of several lists are counted together, so a warning could name the wrong one. */
 const isClean = ({ result, unreadPages, warning }: DrillRow): boolean =>

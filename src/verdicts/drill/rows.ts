@@ -11,18 +11,31 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
 import { isForServer, type DrillPlan } from './plan.js';
-import { advise, judgeRepetition, warnOfRepeatedChanges, type PossibleRetry } from './advice.js';
+import {
+  advise,
+  judgeRepetition,
+  suggestBaseline,
+  type Diagnosis,
+  type PossibleRetry,
+} from './advice.js';
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findDamage } from './judge/damage.js';
+import { findRefusedFallback } from './judge/fallback.js';
 import { isTerseTestFailure, showsError } from './judge/shown-error.js';
+import { findWarning } from './judge/warnings.js';
 import { listMissingWork } from './judge/work.js';
 import type { ObservedRun } from './observed-run.js';
 import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
 import type { RepeatedTests } from './subsets/repeated-tests.js';
-import { warnOfUnreadPages } from './judge/unread-pages.js';
-import { findRecovery, findVerdict, hasNotRecovered, type Verdict } from './verdict.js';
+import {
+  claimsSuccess,
+  findRecovery,
+  findVerdict,
+  hasNotRecovered,
+  type Verdict,
+} from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -36,7 +49,7 @@ export const summarizeRun = ({ code, signal, ms, output }: ObservedRun): RunSumm
   output,
 });
 
-export interface DrillRow extends Verdict {
+export interface DrillRow extends Verdict, Diagnosis {
   readonly failure: FailureName;
   readonly description: string;
   /** the call, key and process, unless the row has several places or no run */
@@ -70,7 +83,6 @@ export interface DrillRow extends Verdict {
   /** what the program that got the failure did next */
   readonly later: readonly LaterCalls[];
   readonly warning?: string | undefined;
-  readonly advice: string;
   /** the command line that repeats only this failure */
   readonly repeat: string;
 }
@@ -102,9 +114,17 @@ export interface DrillReport
 
 /** The report in its released format, whose rows lack the fields for Keyspan's own use. */
 export function toSavedReport(report: DrillReport): DrillReport {
-  const unsaved = { symptom: undefined, possibleRetry: undefined, hitPlace: undefined };
-  return { ...report, rows: report.rows.map((row) => ({ ...row, ...unsaved })) };
+  return { ...report, rows: report.rows.map(toSavedRow) };
 }
+
+const toSavedRow = (row: DrillRow): DrillRow => ({
+  ...row,
+  advice: [row.advice, ...suggestBaseline(row)].join(' '),
+  symptom: undefined,
+  commonCause: undefined,
+  possibleRetry: undefined,
+  hitPlace: undefined,
+});
 
 /** The row of a failure that has had no run. */
 export function describeFailure(failure: FailureName, repeat: string): DrillRow {
@@ -124,11 +144,11 @@ interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover' | 'probe'> {
 /** Says what is missing, if the command has exited with 0 all the same. */
 function describeUnfinished(
   name: FailureName,
-  { fired, code, probes, hasStruckJce: isJava }: ObservedRun,
+  run: ObservedRun,
   missing: readonly Shortfall[],
 ): string | undefined {
-  // these runs are not judged by their exit code
-  if (!fired || code !== 0 || probes || name === 'kms-away') return undefined;
+  const { fired, hasStruckJce: isJava } = run;
+  if (!fired || !claimsSuccess(name, run)) return undefined;
   const own = missing.find(({ call }) => call === nameOperation(fired.call));
   const { call, succeeded, of } = own ?? missing[0] ?? {};
   if (call === undefined) return undefined;
@@ -177,6 +197,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     isUnfinished: missing !== undefined,
     recovery: isShared ? undefined : findRecovery(failure, run, normal),
     damage: findDamage(compared, normals, missingWork),
+    fallback: findRefusedFallback(run, normals),
     ...findShownError(name, runs),
   });
   const isJudged = verdict.result !== 'inconclusive' && verdict.result !== 'not reached';
@@ -196,31 +217,4 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     later,
     warning: unfinished ?? findWarning(name, verdict, runs),
   };
-}
-
-function findWarning(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
-  const { unreadPages, fired, hasStruckJce: isJava = false } = runs.run;
-  if (!unreadPages) {
-    const lasting = warnOfLastingError(verdict, { isJava }) ?? [];
-    return warnOfRepeatedChanges(name, runs).concat(lasting).join(' ') || undefined;
-  }
-  return verdict.result === 'passed' && fired
-    ? warnOfUnreadPages(fired.call, unreadPages, runs.run)
-    : undefined;
-}
-
-/** Says what went on failing, whether or not the program has recovered in spite of it. */
-export function describeLastingError(
-  { recovery }: Verdict,
-  { isJava = false },
-): string | undefined {
-  if (!recovery?.lastingError) return undefined;
-  const { call, error, count } = recovery.lastingError;
-  return `${nameCall(call, { isJava })} got ${error} until the end, ${count} times in all.`;
-}
-
-function warnOfLastingError(verdict: Verdict, { isJava = false }): string | undefined {
-  if (!verdict.recovery?.recovered) return undefined;
-  const text = describeLastingError(verdict, { isJava });
-  return text && `The program kept up with the normal run, but ${text}`;
 }

@@ -40,6 +40,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     events: { faultEvent: () => undefined },
     tests: { findName, findRepeatable: findName, hasSeenAny: true },
     claim: () => true,
+    clusters: { all: [] },
     findKms: () => ({
       revision: 0,
       findResources: () => ({ keys: [] }),

@@ -59,7 +59,7 @@ const SCRIPTS: [string, string, object][] = [
   ['takes any end for success', 'await wait(read);', { result: 'failed', unfinished: true }],
   [
     'hides the state',
-    'if ((await wait(read)) !== wanted) process.exit(1);',
+    'if ((await wait(read)) !== wanted) throw new Error("Login failed");',
     { result: 'failed', violation: 'hidden error' },
   ],
   ['does not wait', '', { result: 'inconclusive' }],
@@ -78,6 +78,20 @@ test.each(
   const env = { CLI: packageFile('dist/cli/keyspan.cjs') };
   const { stdout } = await directory.run([...options.split(' '), '--', ...command], env);
   expect(readReport(file).rows, stdout).toMatchObject([{ result: 'passed', ...row }]);
+});
+
+test('a DEGRADED HSM does not make up for one that a job has deleted', MANY_STEPS, async () => {
+  const command = writeProgram(`${WAIT} ${OPERATIONS['hsm-degraded']}
+    const [old] = (await api.describeClusters({ Filters })).Clusters[0].Hsms;
+    await api.deleteHsm({ ClusterId, HsmId: old.HsmId });
+    await begin();
+    assert.equal(await wait(read), wanted);`);
+  const folder = temporaryDirectory();
+  const file = join(folder, 'report.json');
+  using directory = new RunDirectory('drill');
+  const options = `--hsms 2 --only hsm-degraded --report ${file} --keep-logs ${folder}`;
+  const { stdout } = await directory.run([...options.split(' '), '--', ...command]);
+  expect(readReport(file).rows, stdout).toMatchObject([{ violation: 'changed state' }]);
 });
 
 test('fault add lets an HSM end as DEGRADED, and refuses a state that cannot occur', async () => {

@@ -114,6 +114,13 @@ export interface CallsAfterFailure {
   readonly stalled: readonly string[];
 }
 
+/** The calls of a refused action that its program has made afterwards, within the same test. */
+export interface Retries {
+  /** the codes with which Keyspan itself has refused them, until one succeeded */
+  readonly errors: readonly string[];
+  readonly hasSucceeded: boolean;
+}
+
 /** How many markers of `short-pages` a program has not followed. */
 export interface UnreadPages {
   /** those of empty first pages, unless the program had asked for a single item */
@@ -138,6 +145,15 @@ export interface ResourceHistory {
   readonly left: ResourceState;
 }
 
+/** How many HSMs a cluster had that existed before a run, without degraded and leaving ones. */
+export interface ClusterHistory {
+  readonly id: string;
+  readonly before: number;
+  readonly left: number;
+  /** whether the drilled program has deleted one, and not only a kit or `keyspan` */
+  readonly hasDeletedHsm: boolean;
+}
+
 export interface DrillObservation {
   /** in milliseconds since 1970 */
   readonly beganAtMs: number;
@@ -154,6 +170,8 @@ export interface DrillObservation {
   readonly cleanUps?: Counts | undefined;
   /** by ARN */
   readonly resources?: Readonly<Record<string, ResourceHistory>> | undefined;
+  /** in the same order in each run, although a new installation has other ids */
+  readonly clusters?: readonly ClusterHistory[] | undefined;
   /** the names of the older keys that the failed request needed, and that the run then deleted */
   readonly deletedKeys?: readonly string[] | undefined;
   /** whether a grant whose response was lost has been created again, and was never removed */
@@ -200,6 +218,9 @@ export interface DrillObservation {
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
+  /** the errors of AWS requests that no fault has caused, such as `kms:Sign NotFoundException` */
+  readonly serviceErrors?: readonly string[] | undefined;
+  readonly retries?: Retries | undefined;
   readonly aftermath?: CallsAfterFailure | undefined;
   /** what the program did about the request that `kms-hangs` took */
   readonly unansweredRequest?: 'waiting' | 'given up' | 'overdue' | undefined;

@@ -1,15 +1,25 @@
 // Finds the harm that a run has left behind, whatever its exit code. Pure.
+import { TAG_PROPERTY } from '../../../core/faults/application-faults.js';
 import { line } from '../../../core/text/printable-text.js';
 import { nameOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import type { DrillObservation, ResourceHistory } from '../../../protocol/keyspan/drill/drill.js';
+import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
 import type { Shortfall } from '../comparison.js';
 
-type Run = Pick<DrillObservation, 'resources' | 'deletedKeys' | 'hasSecondGrant' | 'fired'>;
+type Run = Pick<
+  DrillObservation,
+  'resources' | 'clusters' | 'deletedKeys' | 'hasSecondGrant' | 'fired'
+>;
 
 export interface Damage {
   readonly violation: 'changed state' | 'deleted key' | 'second grant';
   readonly reason: string;
+}
+
+interface Change {
+  readonly history: ResourceHistory;
+  readonly property: string;
 }
 
 const SECOND_GRANT =
@@ -23,7 +33,9 @@ export function findDamage(
   missing: readonly Shortfall[],
 ): Damage | undefined {
   if (run.hasSecondGrant) return { violation: 'second grant', reason: SECOND_GRANT };
-  return findDeletedKey(run, missing) ?? findChangedState(run, normals);
+  return (
+    findDeletedKey(run, missing) ?? findChangedState(run, normals) ?? findLostHsm(run, normals)
+  );
 }
 
 function findDeletedKey(
@@ -37,12 +49,40 @@ function findDeletedKey(
   return { violation: 'deleted key', reason };
 }
 
-function findChangedState({ resources = {} }: Run, normals: readonly Run[]): Damage | undefined {
-  for (const [arn, history] of Object.entries(resources)) {
+function findChangedState(run: Run, normals: readonly Run[]): Damage | undefined {
+  const change = listUnusualChanges(run, normals).find((candidate) => !isRemovedTag(candidate));
+  return change && { violation: 'changed state', reason: describeChange(change) };
+}
+
+/** A missing tag is no damage, but deserves a warning. */
+export function warnOfRemovedTag(run: Run, normals: readonly Run[]): string | undefined {
+  const change = listUnusualChanges(run, normals).find(isRemovedTag);
+  if (!change) return undefined;
+  const { history, property } = change;
+  return line`The command removed the ${property} of ${history.name}, as the normal run never did.`;
+}
+
+const isRemovedTag = ({ history, property }: Change): boolean =>
+  property.startsWith(TAG_PROPERTY) && history.left[property] === '';
+
+function listUnusualChanges({ resources = {} }: Run, normals: readonly Run[]): Change[] {
+  return Object.entries(resources).flatMap(([arn, history]) => {
     const usual = normals.map((normal) => normal.resources?.[arn]);
-    const property = Object.keys(history.left).find((name) => isUnusual(name, history, usual));
-    if (property === undefined) continue;
-    return { violation: 'changed state', reason: describeChange(history, property) };
+    return Object.keys(history.left)
+      .filter((property) => isUnusual(property, history, usual))
+      .map((property) => ({ history, property }));
+  });
+}
+
+/** The normal run may pass through a smaller cluster, which is no state to leave it in. */
+function findLostHsm({ clusters = [] }: Run, normals: readonly Run[]): Damage | undefined {
+  for (const [at, { id, before, left, hasDeletedHsm }] of clusters.entries()) {
+    const usual = Math.min(before, ...normals.map((normal) => normal.clusters?.[at]?.left ?? 0));
+    if (!hasDeletedHsm || left >= usual) continue;
+    const reason =
+      `It left ${id} with ${count(left, 'working HSM')}, ` +
+      `but the normal run begins and ends with at least ${usual}.`;
+    return { violation: 'changed state', reason };
   }
   return undefined;
 }
@@ -68,7 +108,7 @@ function isUnusual(
   return isSteady && !valuesByRun.flat().includes(left[property] ?? '');
 }
 
-function describeChange({ name, left }: ResourceHistory, property: string): string {
+function describeChange({ history: { name, left }, property }: Change): string {
   const value = left[property] ?? '';
   const never = 'as the normal run never did';
   if (property === 'state') return line`It left ${name} in the state ${value}, ${never}.`;
