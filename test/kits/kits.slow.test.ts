@@ -172,7 +172,7 @@ describe('the Python kit', () => {
     const EXECUTIONS = join(folder, 'executions');
     const output = await outputOfFailure(folder, [...drill, ...pytest], { PATH, EXECUTIONS });
     expect(output).toContain('Drill: 1 passed, 1 failed.');
-    expect(output).toContain('Repeated 2 tests without the others.');
+    expect(output).toContain('2 runs left tests out, and repeated 2 tests in all.');
     const afterNormalRun = readFileSync(EXECUTIONS, 'utf8').trim().split('\n').slice(3);
     expect(new Set(afterNormalRun)).toEqual(
       new Set(['test_passes_errors_on master', 'test_swallows_errors master']),

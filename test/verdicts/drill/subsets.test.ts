@@ -28,7 +28,7 @@ test('a run has the test of its place, and the next one that makes the same call
   ]);
   // the normal run; a and b twice; b and c four times, because their row has failed; c twice
   expect(executions).toBe(103 + 4 + 8 + 2);
-  expect(repeated).toEqual({ tests: 3, wholeRuns: {} });
+  expect(repeated).toEqual({ runs: 3, tests: 3, wholeRuns: {} });
 });
 
 test('an error that is cached for the next test fails the row', async () => {
@@ -44,7 +44,7 @@ test('an error that is cached for the next test fails the row', async () => {
     REFUSED,
   );
   expect(rows).toEqual(['request-refused at Encrypt with a in runner: failed']);
-  expect(repeated).toEqual({ tests: 2, wholeRuns: {} });
+  expect(repeated).toEqual({ runs: 1, tests: 2, wholeRuns: {} });
 });
 
 describe('a run takes the whole suite', () => {
@@ -102,6 +102,12 @@ describe('a run takes the whole suite', () => {
     };
     const { repeated } = await drillSuite({ tests }, REFUSED);
     expect(repeated.wholeRuns).toEqual({ dependent: 1 });
+  });
+
+  test('and says so of earlier runs, once the runner proves to leave nothing out', async () => {
+    const suite = { tests: { a: encrypting('a'), b: encrypting('b') }, runner: 'stubborn' };
+    const { repeated } = await drillSuite(suite, REFUSED);
+    expect(repeated).toEqual({ runs: 0, tests: 0, wholeRuns: { runner: 2 } });
   });
 
   test('with --exhaustive', async () => {
@@ -171,9 +177,9 @@ describe.for(['silent', undefined] as const)(
 );
 
 test.for([
-  [{ tests: 1, wholeRuns: {} }, 'Repeated 1 test without the others.'],
+  [{ runs: 2, tests: 1, wholeRuns: {} }, '2 runs left tests out, and repeated 1 test in all.'],
   [
-    { tests: 0, wholeRuns: { runner: 3 } },
+    { runs: 0, tests: 0, wholeRuns: { runner: 3 } },
     '3 runs took the whole suite: the test runner leaves no tests out.',
   ],
 ])('the report says %j', ([repeated, text]) => {

@@ -2,7 +2,7 @@
 import { count } from '../../analysis/record-text.js';
 
 const WHOLE_REASONS = {
-  'unknown-test': 'a call belongs to no known test',
+  'unknown-test': 'a call was made outside the tests, or its test is in doubt',
   dependent: 'its tests fail or act differently without the others',
   'not-reached': 'its tests alone did not reach the place',
   outage: 'its outage outlasts a few tests',
@@ -13,16 +13,18 @@ const WHOLE_REASONS = {
 export type WholeReason = keyof typeof WHOLE_REASONS;
 
 export interface RepeatedTests {
-  /** how many different tests have run with a failure, in the runs that left out the others */
+  /** how many runs with a failure have left tests out */
+  readonly runs: number;
+  /** how many different tests those have repeated */
   readonly tests: number;
   readonly wholeRuns: Partial<Record<WholeReason, number>>;
 }
 
-export function formatRepeatedTests({ tests, wholeRuns }: RepeatedTests): string {
+export function formatRepeatedTests({ runs: subsetRuns, tests, wholeRuns }: RepeatedTests): string {
   const ofWhole = Object.entries(WHOLE_REASONS).flatMap(([reason, text]) => {
     const runs = wholeRuns[reason as WholeReason];
     return runs ? `${count(runs, 'run')} took the whole suite: ${text}.` : [];
   });
-  const ofSubsets = tests > 0 ? [`Repeated ${count(tests, 'test')} without the others.`] : [];
-  return [...ofSubsets, ...ofWhole].join(' ');
+  const ofSubsets = `${count(subsetRuns, 'run')} left tests out, and repeated ${count(tests, 'test')} in all.`;
+  return (subsetRuns > 0 ? [ofSubsets, ...ofWhole] : ofWhole).join(' ');
 }

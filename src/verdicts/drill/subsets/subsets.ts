@@ -19,6 +19,7 @@ export class Subsets {
   readonly #sets = new Map<string, NormalRuns | WholeReason>();
   readonly #repeated = new Set<string>();
   readonly #wholeRuns: RepeatedTests['wholeRuns'] = {};
+  #subsetRuns = 0;
   #canLeaveOut = true;
 
   private constructor(drill: Drill, whole: ObservedRun) {
@@ -33,7 +34,11 @@ export class Subsets {
   }
 
   get summary(): RepeatedTests {
-    return { tests: this.#repeated.size, wholeRuns: this.#wholeRuns };
+    const [runs, wholeRuns] = [this.#subsetRuns, this.#wholeRuns];
+    if (this.#canLeaveOut) return { runs, tests: this.#repeated.size, wholeRuns };
+    // the earlier runs did not show that, because they had asked for every test that makes a call
+    const runner = runs + (wholeRuns.runner ?? 0);
+    return { runs: 0, tests: 0, wholeRuns: { ...wholeRuns, runner } };
   }
 
   get normals(): NormalRuns[] {
@@ -61,6 +66,7 @@ export class Subsets {
         : await this.#runWithShortPages(batch, normals);
     if (!trial) return 'dependent';
     if (isMissed(trial.run)) return 'not-reached';
+    this.#subsetRuns += 1;
     for (const test of choice.tests) this.#repeated.add(test);
     return trial;
   }
