@@ -171,11 +171,12 @@ describe('the Python kit', () => {
     const pytest = [bin('python'), '-m', 'pytest', '-n2', '--dist=loadfile', 'test_drilled.py'];
     const EXECUTIONS = join(folder, 'executions');
     const output = await outputOfFailure(folder, [...drill, ...pytest], { PATH, EXECUTIONS });
+    // the kit's own list of refusals must not count as showing the error
     expect(output).toContain('Drill: 1 passed, 1 failed.');
     expect(output).toContain('2 runs left tests out, and repeated 2 tests in all.');
     const afterNormalRun = readFileSync(EXECUTIONS, 'utf8').trim().split('\n').slice(3);
     expect(new Set(afterNormalRun)).toEqual(
-      new Set(['test_passes_errors_on master', 'test_swallows_errors master']),
+      new Set(['test_passes_errors_on master', 'test_hides_errors master']),
     );
   });
 

@@ -97,7 +97,10 @@ export class RowCollector {
       if (this.isPartial) return;
       this.#runs += 1;
       showRun(batch.failure.failure, { number: this.#runs, total: this.plannedRuns });
-      const trial = (await this.subsets?.tryBatch(batch)) ?? (await this.#runWhole(batch));
+      const ofSubset = await this.subsets?.tryBatch(batch, (tried) =>
+        hasFailed(this.#judge(tried)),
+      );
+      const trial = ofSubset ?? (await this.#runWhole(batch));
       if (trial.run.loss) return await this.#stopAfter(trial);
       await this.#conclude(trial);
     }

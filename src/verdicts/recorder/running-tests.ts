@@ -5,6 +5,7 @@ import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { hasEnded, identify, type ProcessIdentity } from '../../core/processes/process-identity.js';
+import { isDrillsRefusal } from '../../protocol/keyspan/drill/drill-errors.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { ChangeKind, RestoreGuard } from '../../operator/snapshots/restore-guard.js';
@@ -121,7 +122,7 @@ export class RunningTests implements RestoreGuard {
 
   /** @param record the audit record of a failed request, as JSON */
   noteRefusal(record: string): void {
-    if (this.#tests.size === 0) return;
+    if (this.#tests.size === 0 || isDrillsRefusal(record)) return;
     const senders = this.#listSenders(readRequest(record));
     const isShared = areAmbiguous(senders);
     for (const test of senders) {

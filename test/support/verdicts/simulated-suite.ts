@@ -58,6 +58,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
       programName: 'runner',
     };
     const { injection, observe } = run.begin(call);
+    if (injection) call.fault = injection.origin;
     const code = injection?.action.code ?? error;
     const failure = Object.assign(new Error(code), { code });
     const answer = observe(() => (code ? Promise.reject(failure) : undefined));

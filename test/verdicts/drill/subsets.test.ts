@@ -18,7 +18,7 @@ const listIdle = (count: number): Suite['tests'] =>
 const drillWhole = async (suite: Suite, plan: object) =>
   (await drillSuite({ ...suite, runner: 'silent' }, plan)).rows;
 
-test('a run has the test of its place, and the next one that makes the same call', async () => {
+test('a run has the test of its place, and its neighbors that make the same call', async () => {
   const tests = { a: encrypting('a'), ...listIdle(100), b: swallowing('b'), c: encrypting('c') };
   const { rows, executions, repeated } = await drillSuite({ tests }, REFUSED);
   expect(rows).toEqual([
@@ -26,8 +26,8 @@ test('a run has the test of its place, and the next one that makes the same call
     'request-refused at Encrypt with b in runner: failed',
     'request-refused at Encrypt with c in runner: passed',
   ]);
-  // the normal run; a and b twice; b and c four times, because their row has failed; c twice
-  expect(executions).toBe(103 + 4 + 8 + 2);
+  // the normal run; a and b twice; all three four times, because b's row has failed; b and c twice
+  expect(executions).toBe(103 + 4 + 12 + 4);
   expect(repeated).toEqual({ runs: 3, tests: 3, wholeRuns: {} });
 });
 
@@ -45,6 +45,40 @@ test('an error that is cached for the next test fails the row', async () => {
   );
   expect(rows).toEqual(['request-refused at Encrypt with a in runner: failed']);
   expect(repeated).toEqual({ runs: 1, tests: 2, wholeRuns: {} });
+});
+
+test('the failure hits a refresh, and not the first use that would precede it', async () => {
+  const fetching = async (scene: Scene) => {
+    const isWarm = scene.state.isWarm;
+    scene.state.isWarm = true;
+    await (isWarm ? swallowing('a') : encrypting('a'))(scene);
+  };
+  const tests = Object.fromEntries(Array.from({ length: 12 }, (_, at) => [at, fetching]));
+  const { rows, repeated } = await drillSuite({ tests }, REFUSED);
+  expect(rows).toEqual(['request-refused at Encrypt with a in runner: failed']);
+  expect(repeated).toEqual({ runs: 1, tests: 3, wholeRuns: {} });
+});
+
+describe('a fallback', () => {
+  const NOT_FOUND = 'NotFoundException';
+  const fallingBack = (scene: Scene) =>
+    encrypting('a')(scene).catch(() =>
+      scene.send('Encrypt', { alias: 'spare' }, scene.state.hasSpare ? undefined : NOT_FOUND),
+    );
+
+  test('passes if a test that was left out creates its key', async () => {
+    const provide = async ({ state }: Scene) => (state.hasSpare = true);
+    const { rows, repeated } = await drillSuite({ tests: { provide, fallingBack } }, REFUSED);
+    expect(rows).toEqual(['request-refused at Encrypt with a in runner: passed']);
+    expect(repeated.wholeRuns).toEqual({ dependent: 1 });
+  });
+
+  test('fails without its key, although another test expects that error', async () => {
+    const negative = ({ send }: Scene) =>
+      send('Encrypt', { alias: 'none' }, NOT_FOUND).catch(ignore);
+    const { rows } = await drillSuite({ tests: { fallingBack, negative } }, REFUSED);
+    expect(rows).toContain('request-refused at Encrypt with a in runner: refused fallback');
+  });
 });
 
 describe('a run takes the whole suite', () => {
@@ -105,9 +139,10 @@ describe('a run takes the whole suite', () => {
   });
 
   test('and says so of earlier runs, once the runner proves to leave nothing out', async () => {
-    const suite = { tests: { a: encrypting('a'), b: encrypting('b') }, runner: 'stubborn' };
+    const tests = { b: encrypting('b'), a: encrypting('a'), c: encrypting('c') };
+    const suite = { tests, runner: 'stubborn' };
     const { repeated } = await drillSuite(suite, REFUSED);
-    expect(repeated).toEqual({ runs: 0, tests: 0, wholeRuns: { runner: 2 } });
+    expect(repeated).toEqual({ runs: 0, tests: 0, wholeRuns: { runner: 3 } });
   });
 
   test('with --exhaustive', async () => {

@@ -50,6 +50,9 @@ export const isWork = (name: string): boolean =>
   isAwsChange(name) ||
   (isOneOf([ofKms(isCryptographic), ...PKCS11_WORK], name) && name !== 'C_FindObjectsInit');
 
+export const AWS_REMOVALS =
+  /:(?:Delete|Disable|Disconnect|Re(?:tire|voke)Grant|ScheduleKeyDeletion|Untag)/;
+
 export const CLEANS_UP = /^C_(?:Close|Logout|DestroyObject|SessionCancel|GetSessionInfo)/;
 
 /** Whether a call does a program's work, as opposed to preparing for it or cleaning up after it. */

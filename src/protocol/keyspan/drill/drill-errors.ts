@@ -6,6 +6,12 @@ import type { FailureName } from './drill.js';
 export const REFUSAL_MARKER = 'keyspan-refusal';
 
 /**
+ * Whether an audit record is that of a drill's refusal. Keyspan must not print such a record into
+ * the command's output, where it would show the error that the program has hidden.
+ */
+export const isDrillsRefusal = (record: string): boolean => record.includes(REFUSAL_MARKER);
+
+/**
  * The actions of KMS that have no KMSInvalidStateException, and those for which it is an answer,
  * such as "already pending deletion".
  */
@@ -37,6 +43,10 @@ export function chooseRefusal(call: string): string {
   if (service === 'cloudhsm') return 'CloudHsmServiceException';
   return DENIED.has(action) ? 'AccessDeniedException' : 'KMSInvalidStateException';
 }
+
+/** Names an error of Keyspan's own. One that another test expects says nothing about this test. */
+export const nameServiceError = (call: string, error: string, test: string | undefined): string =>
+  test === undefined ? `${call} ${error}` : `${call} ${error} in ${test}`;
 
 /** Whether a program may stop at a failure, instead of surviving it. */
 export const allowsStop = (name: FailureName): boolean =>

@@ -218,7 +218,7 @@ export interface DrillObservation {
   readonly hasContinued: boolean;
   /** those of the program that got the failure, in the order of their first occurrence */
   readonly later: readonly LaterCalls[];
-  /** the errors of AWS requests that no fault has caused, such as `kms:Sign NotFoundException` */
+  /** the errors of AWS requests that no fault has caused, as `nameServiceError` names them */
   readonly serviceErrors?: readonly string[] | undefined;
   readonly retries?: Retries | undefined;
   readonly aftermath?: CallsAfterFailure | undefined;

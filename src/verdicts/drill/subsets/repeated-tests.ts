@@ -25,6 +25,7 @@ export function formatRepeatedTests({ runs: subsetRuns, tests, wholeRuns }: Repe
     const runs = wholeRuns[reason as WholeReason];
     return runs ? `${count(runs, 'run')} took the whole suite: ${text}.` : [];
   });
-  const ofSubsets = `${count(subsetRuns, 'run')} left tests out, and repeated ${count(tests, 'test')} in all.`;
+  const repeated = `repeated ${count(tests, 'test')} in all`;
+  const ofSubsets = `${count(subsetRuns, 'run')} left tests out, and ${repeated}.`;
   return (subsetRuns > 0 ? [ofSubsets, ...ofWhole] : ofWhole).join(' ');
 }

@@ -1,5 +1,6 @@
 // Makes a drill's runs with only the tests that they need (src/verdicts/DESIGN.md, "Subsets of
 // tests").
+import { hasNewServiceError } from '../judge/fallback.js';
 import { NormalRuns } from '../normal-runs.js';
 import type { ObservedRun } from '../observed-run.js';
 import { locateHits } from '../places/hits.js';
@@ -11,6 +12,8 @@ import { runNormally, runWithFailure, type Drill } from '../runs.js';
 import { findCounterpart, hasIgnoredChoice, workAlone } from './counterparts.js';
 import type { RepeatedTests, WholeReason } from './repeated-tests.js';
 import { chooseTests, type TestChoice } from './test-choice.js';
+
+type Judge = (trial: Trial) => boolean;
 
 export class Subsets {
   readonly #drill: Drill;
@@ -45,15 +48,18 @@ export class Subsets {
     return [...this.#sets.values()].filter((set) => set instanceof NormalRuns);
   }
 
-  /** @returns undefined if the batch needs the whole suite */
-  async tryBatch(batch: Batch): Promise<Trial | undefined> {
-    const outcome = await this.#try(batch);
+  /**
+   * @param fails whether a trial's row would fail
+   * @returns undefined if the batch needs the whole suite
+   */
+  async tryBatch(batch: Batch, fails: Judge): Promise<Trial | undefined> {
+    const outcome = await this.#try(batch, fails);
     if (typeof outcome !== 'string') return outcome;
     this.#wholeRuns[outcome] = (this.#wholeRuns[outcome] ?? 0) + 1;
     return undefined;
   }
 
-  async #try(batch: Batch): Promise<Trial | WholeReason> {
+  async #try(batch: Batch, fails: Judge): Promise<Trial | WholeReason> {
     if (!this.#canLeaveOut) return 'runner';
     if (batch.failure.failure === 'kms-away') return 'outage';
     const choice = chooseTests(batch.failure, batch.places, this.#whole);
@@ -66,6 +72,9 @@ export class Subsets {
         : await this.#runWithShortPages(batch, normals);
     if (!trial) return 'dependent';
     if (isMissed(trial.run)) return 'not-reached';
+    // only the failure makes a fallback run, and its key may come from a test that was left out
+    const isInDoubt = batch.places.length === 1 && hasNewServiceError(trial.run, normals.all);
+    if (isInDoubt && fails(trial)) return 'dependent';
     this.#subsetRuns += 1;
     for (const test of choice.tests) this.#repeated.add(test);
     return trial;

@@ -35,18 +35,24 @@ export function chooseTests(
         : findCall(atSite, 'atSite', places.chooseNth(site));
     if (!aim) return undefined;
     aims.set(site, aim);
-    tests.add(aim.test).add(findNextTest(aim, stretches) ?? aim.test);
+    for (const test of [aim.test, ...findNeighbors(aim, stretches)]) tests.add(test);
   }
   const names = [...tests].filter((test) => test !== undefined);
   return names.length === tests.size ? { tests: names.sort(), aims } : undefined;
 }
 
-/** A dead session or a cached error harms what follows, above all in the same process. */
-function findNextTest(aim: LocatedCall, stretches: readonly LocatedCall[]): string | undefined {
-  const later = stretches.filter(
-    ({ test, inRun }) => inRun > aim.inRun && test !== undefined && test !== aim.test,
-  );
+/**
+ * Finds the nearest other tests that make the same call. A dead session or a cached error harms the
+ * next one. The previous one makes the first use of a client or a key, which often runs other code.
+ */
+function findNeighbors(aim: LocatedCall, stretches: readonly LocatedCall[]): string[] {
+  const others = stretches.filter(({ test }) => test !== undefined && test !== aim.test);
+  const earlier = others.filter(({ inRun }) => inRun < aim.inRun);
+  const later = others.filter(({ inRun }) => inRun > aim.inRun);
   const isInSameProcess = ({ site }: LocatedCall): boolean =>
     site?.process?.id === aim.site?.process?.id;
-  return (later.find(isInSameProcess) ?? later[0])?.test;
+  const previous =
+    earlier.findLast(({ site }) => site === aim.site) ?? earlier.findLast(isInSameProcess);
+  const next = later.find(isInSameProcess) ?? later[0];
+  return [previous?.test, next?.test].filter((test) => test !== undefined);
 }

@@ -2,11 +2,11 @@
 import type { Counts } from '../../../core/counts.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
+import { AWS_REMOVALS } from '../../../protocol/keyspan/drill/call-kinds.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
 const CREATES = /:(?:Create|ReplicateKey|CopyBackup)/;
-const REMOVES = /:(?:Delete|Disable|Disconnect|Re(?:tire|voke)Grant|ScheduleKeyDeletion|Untag)/;
 
 /** The fields that name a resource. A removal is about the first one that it has. */
 const NAMES = [
@@ -53,7 +53,7 @@ export class CreatedResources {
         if (typeof name === 'string') this.#names.set(name, true);
       }
     }
-    if (!REMOVES.test(call)) return;
+    if (!AWS_REMOVALS.test(call)) return;
     const name = NAMES.map((field) => params[field]).find((value) => typeof value === 'string');
     if (name === undefined || !this.#names.has(name)) return;
     this.#cleanUps.set(call, (this.#cleanUps.get(call) ?? 0) + 1);

@@ -266,7 +266,7 @@ export class DrillRun implements Drill, Disposable {
 
   #noteResult(call: ApplicationCall, { nth, relation }: Position, error: string | undefined): void {
     this.sites.noteResult(call, error);
-    if (error) this.#errors.noteError(call, error);
+    if (error) this.#errors.noteError(call, error, () => this.#findTest(call));
     if (nth > 0 && (!error || this.#isLost(call)))
       this.#completed.set(call.name, (this.#completed.get(call.name) ?? 0) + 1);
     if (call === this.#failed?.call) this.#failed.fired = { ...this.#failed.fired, error };
@@ -328,7 +328,9 @@ export class DrillRun implements Drill, Disposable {
       return;
     }
     const caller = findCaller(call);
-    const fired = { ...site, program: caller.programName, test: this.#findTest(call) };
+    // short pages hit every test that reads the list, and the first one may not be at fault
+    const test = this.#failure?.name === 'short-pages' ? undefined : this.#findTest(call);
+    const fired = { ...site, program: caller.programName, test };
     const losesLogin = this.#failure?.name === 'login-lost';
     const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin });
     this.#changes.older.noteFailure(call);

@@ -2,6 +2,7 @@
 import { isPkcs11Call, type ApplicationCall } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js';
+import { nameServiceError } from '../../../protocol/keyspan/drill/drill-errors.js';
 
 /** A dry run that would have succeeded ends with this. */
 const DRY_RUN = 'DryRunOperationException';
@@ -21,9 +22,9 @@ export class ServiceErrors {
     };
   }
 
-  noteError(call: ApplicationCall, error: string): void {
+  noteError(call: ApplicationCall, error: string, findTest: () => string | undefined): void {
     if (!isServiceError(call, error) || this.#all.size >= LIMITS.drill_sites_max) return;
-    this.#all.add(`${call.name} ${error}`);
+    this.#all.add(nameServiceError(call.name, error, findTest()));
   }
 
   /** Is told of each call with which the program may have repeated the failed one. */

@@ -12,6 +12,7 @@ import { BoundedMap } from '../../../core/memo.js';
 import { requirePrincipal } from '../../../operator/operator-caller.js';
 import type { OperatorHandlers } from '../../../operator/server.js';
 import type { RoleRequest } from '../../../protocol/keyspan/role-actions.js';
+import { isDrillsRefusal } from '../../../protocol/keyspan/drill/drill-errors.js';
 import { isHarmlessProbe } from '../aws-probes.js';
 import { PermissionLog, type RecordedRole } from './permission-log.js';
 import { RoleRun } from './role-run.js';
@@ -47,7 +48,7 @@ export class Roles {
   constructor(parts: RoleParts) {
     this.#parts = parts;
     parts.events.watchFailures((record, event) => {
-      if (event && isHarmlessProbe(event)) return;
+      if ((event && isHarmlessProbe(event)) || isDrillsRefusal(record)) return;
       const detail = event?.detail;
       // a command's hint has the reason why a proxy or a key has failed, in any installation
       const isForHint = detail?.kind === 'proxy-failure' || detail?.kind === 'unusable-key';

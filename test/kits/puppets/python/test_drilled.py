@@ -22,6 +22,8 @@ def test_passes_errors_on(keyspan):
     keyspan.client("kms").generate_random(NumberOfBytes=1)
 
 
-def test_swallows_errors(keyspan):
+def test_hides_errors(keyspan):
+    key = None
     with contextlib.suppress(botocore.exceptions.ClientError):
-        keyspan.client("kms").create_key()
+        key = keyspan.client("kms").create_key()
+    assert key

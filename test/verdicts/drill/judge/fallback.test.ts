@@ -46,3 +46,10 @@ test.each([
     warning: expect.stringContaining(code),
   });
 });
+
+test('a clean-up of something that does not exist only gets a warning', () => {
+  expect(judge({ fired: { call: 'kms:DeleteAlias', error } })).toMatchObject({
+    result: 'passed',
+    warning: expect.stringContaining(NOT_FOUND),
+  });
+});
