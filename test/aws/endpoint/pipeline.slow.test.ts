@@ -84,6 +84,11 @@ const OWNERS = [
   ['neighbor', 'aws:ResourceOrgPaths', true, UNIT],
 ] as const;
 
+function requireValue(key: string, value: string): object {
+  const operator = key.endsWith('OrgPaths') ? 'ForAnyValue:StringEquals' : 'StringEquals';
+  return { [operator]: { [key]: value } };
+}
+
 const daemon = DaemonFixture.prepare();
 let url: string;
 
@@ -94,7 +99,7 @@ beforeAll(async () => {
     name,
     accessKeys: [{ id: name, secret: name }],
     policies: {
-      own: policy(allow('*', { Resource: '*', Condition: { StringEquals: { [key]: value } } })),
+      own: policy(allow('*', { Resource: '*', Condition: requireValue(key, value) })),
     },
   }));
   const trust = policy(allow('sts:AssumeRole', { Principal: { AWS: ACCOUNT } }));

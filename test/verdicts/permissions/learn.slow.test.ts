@@ -84,7 +84,8 @@ test.each([
   const names = new Set(single.map(({ Action }) => Action.replace(/.*:/, '')));
   expect([...names].sort().join(' ')).toBe(actions);
   await runWith(name, Statement);
-  for (const removed of single) {
+  // only an account's first multi-Region key needs the service-linked role
+  for (const removed of single.filter(({ Action }) => Action !== 'iam:CreateServiceLinkedRole')) {
     const fewer = single.filter((one) => one !== removed);
     await expect(runWith(name, fewer)).rejects.toThrow(
       `not authorized to perform: ${removed.Action}`,
