@@ -1,4 +1,5 @@
 // No file ends a command or its daemon, even if both have a small heap.
+// @module-tag long
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,5 @@
 // `-` as the value of every output option that the commands define, and as a backup's file.
+// @module-tag long
 // @module-tag etcd
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag python
 import { execFile } from 'node:child_process';

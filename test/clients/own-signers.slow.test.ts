@@ -1,4 +1,5 @@
 // Programs that sign their own requests, and read the answers without an SDK.
+// @module-tag long
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';

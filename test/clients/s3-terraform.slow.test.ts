@@ -1,4 +1,3 @@
-// @module-tag long
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';

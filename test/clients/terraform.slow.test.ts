@@ -1,5 +1,4 @@
 // In CI, test/aws covers the actions that the provider calls.
-// @module-tag long
 // @module-tag python
 import { DescribeBackupsCommand } from '@aws-sdk/client-cloudhsm-v2';
 import {

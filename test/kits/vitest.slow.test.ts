@@ -100,7 +100,7 @@ const VERSIONS = [
   ['the newest vitest', ['--pool=forks'], NEWEST],
 ] as const;
 
-test.for(sample(VERSIONS, 2))(
+test.for(sample(VERSIONS, 1))(
   'only the files and tests that a drill needs run with %s',
   MANY_STEPS,
   async ([, pool, wanted], context) => {

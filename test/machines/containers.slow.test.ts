@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag bwrap
 // @module-tag haproxy
 import { spawnSync } from 'node:child_process';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag etcd
 // @module-tag faketime
 // @module-tag haproxy

@@ -1,5 +1,6 @@
 // Uses each key spec and profile once. This needs no program but Keyspan, so the release workflow
 // can run it with the archive of every platform.
+// @module-tag long
 // @module-tag archive
 // @module-tag archive-sample
 import { KMS, type KeyMetadata, type KeySpec, type KeyUsageType } from '@aws-sdk/client-kms';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 // @module-tag xxd
 import { readdirSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';

@@ -1,4 +1,5 @@
 // Which of AWS's rules each kind of installation enforces, and how that is chosen.
+// @module-tag long
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 import type { CORSRule, LifecycleRule } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { md5, outcome, S3Scene } from '../../support/aws/s3-scene.js';

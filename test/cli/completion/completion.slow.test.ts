@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag man
 // @module-tag shells
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -1,4 +1,5 @@
 // Runs the example of each `keyspan call ACTION --help`, on the key that its page names.
+// @module-tag long
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';

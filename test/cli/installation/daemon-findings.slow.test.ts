@@ -1,4 +1,5 @@
 // A daemon is left running while its program is moved or upgraded.
+// @module-tag long
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { symlinkSync, writeFileSync } from 'node:fs';

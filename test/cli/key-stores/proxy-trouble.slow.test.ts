@@ -1,4 +1,5 @@
 // What the commands, the audit log, the metrics and the console say about an XKS proxy.
+// @module-tag long
 // @module-tag chrome
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // Every command that takes a key, with every way to name one, wherever the key is.
+// @module-tag long
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import type { Command } from 'commander';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag p11-kit
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';

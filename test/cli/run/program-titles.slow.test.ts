@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag linux
 // `--program` for processes that overwrite their command line with a title.
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,5 @@
 // Watching must not change how a program starts, whatever it was built with.
+// @module-tag long
 // @module-tag 32-bit
 // @module-tag gnutls
 // @module-tag musl

@@ -1,4 +1,5 @@
 // Whole programs that use awsConfig: in a bundle, and under a check or a drill.
+// @module-tag long
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

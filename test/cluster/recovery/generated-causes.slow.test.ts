@@ -1,4 +1,5 @@
 // Breaks a home with random sets of causes, and then does only what the messages say.
+// @module-tag long
 import {
   cpSync,
   mkdirSync,

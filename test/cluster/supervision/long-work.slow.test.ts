@@ -1,4 +1,5 @@
 // A preloaded script blocks a real HSM's main thread, as a large token or a hang does.
+// @module-tag long
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,4 +1,5 @@
 // Runs pkilint over every kind of certificate that Keyspan issues.
+// @module-tag long
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync, X509Certificate, type KeyObject } from 'node:crypto';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 // The job of a SoftHSM2 user: create a token, connect a program, and find out why a call fails.
 import { symlinkSync } from 'node:fs';

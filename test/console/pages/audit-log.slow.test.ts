@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import type { Route } from 'playwright-core';
 import { beforeAll, expect, test } from 'vitest';

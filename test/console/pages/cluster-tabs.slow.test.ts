@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import { expect, test } from 'vitest';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import { ModifyClusterCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { afterAll, beforeAll, expect, test } from 'vitest';

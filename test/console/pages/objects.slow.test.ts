@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 // What the pages say about a cluster of one's own, and about the faults and objects that need it.
 import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';

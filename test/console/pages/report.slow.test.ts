@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 import { expect, onTestFinished, test } from 'vitest';
 import { launchChromium } from '../../../scripts/testing/chromium.mjs';

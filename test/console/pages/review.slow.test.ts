@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 // What the console says about a cluster and about its restored copy.
 import { writeFileSync } from 'node:fs';

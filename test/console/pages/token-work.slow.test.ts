@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag chrome
 // The pages Tokens, Connect and Trace, as someone uses them who has only copied their commands.
 import { execFile } from 'node:child_process';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import { inShell } from '../../support/daemon/shell.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag etcd
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

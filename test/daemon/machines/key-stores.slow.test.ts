@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag etcd
 import * as kms from '@aws-sdk/client-kms';
 import { expect, onTestFinished, test } from 'vitest';

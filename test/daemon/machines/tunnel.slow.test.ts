@@ -1,4 +1,5 @@
 // The tunnels of two machines, behind HAProxy with the configuration that the project ships.
+// @module-tag long
 // @module-tag etcd
 // @module-tag haproxy
 import { spawn } from 'node:child_process';

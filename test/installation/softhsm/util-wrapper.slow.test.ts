@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag archive
 // @module-tag archive-sample
 // @module-tag gnutls

@@ -1,3 +1,4 @@
+// @module-tag long
 import { test } from 'vitest';
 import { installS3Programs, writeAwsCommand } from '../../support/aws/s3-programs.js';
 import { withoutNpm } from '../../support/manual/manual-examples.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag gnutls
 // @module-tag jdk
 // @module-tag jq

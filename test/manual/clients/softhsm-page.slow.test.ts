@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 // @module-tag p11-kit
 import { test } from 'vitest';

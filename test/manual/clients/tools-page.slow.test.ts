@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';

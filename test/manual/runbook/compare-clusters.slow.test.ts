@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // docs/compare-clusters.sh, while a cluster is replaced by hand with one from an older backup.

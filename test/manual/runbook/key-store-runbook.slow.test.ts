@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';

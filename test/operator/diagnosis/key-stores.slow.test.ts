@@ -1,4 +1,5 @@
 // Each test breaks a CloudHSM key store, and repairs it with the commands that Keyspan prints.
+// @module-tag long
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag musl
 import { execFileSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';

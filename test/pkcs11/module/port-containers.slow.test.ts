@@ -1,4 +1,5 @@
 // The PKCS #11 port as containers use it: from other namespaces, and across restarts.
+// @module-tag long
 // @module-tag bwrap
 // @module-tag musl
 // @module-tag network

@@ -1,4 +1,5 @@
 // Both modules run in other people's processes, where a data race or a stray write is their crash.
+// @module-tag long
 // @module-tag linux
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';

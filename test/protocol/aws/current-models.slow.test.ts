@@ -1,4 +1,5 @@
 // Compares our tables with a current botocore. `currentPython` pins its version.
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { isErrorCode } from '../../../src/core/errors.js';

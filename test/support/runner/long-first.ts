@@ -1,8 +1,10 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** Small files that run for minutes. */
-const LONG =
-  /terraform|runbook|\/(?:archive-damage|examples|kits|lab|operators|package|projects)\.slow/;
+const LONG = [
+  /terraform|runbook|remedies|histories/,
+  /\/(?:archive-damage|drill|examples|kits|lab|missing-waits|operators|package|projects)\.slow/,
+];
 
 /**
  * Starts the longest files of each project first, so that no worker is idle at the end. In a fresh
@@ -11,7 +13,7 @@ const LONG =
 export class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ project, moduleId }: TestSpecification): string =>
-      `${project.name} ${LONG.test(moduleId) ? 0 : 1}`;
+      `${project.name} ${LONG.some((pattern) => pattern.test(moduleId)) ? 0 : 1}`;
     return (await super.sort(files)).toSorted((a, b) => rank(a).localeCompare(rank(b)));
   }
 }

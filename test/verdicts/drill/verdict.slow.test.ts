@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag python
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';

@@ -1,4 +1,5 @@
 // What AWS requires beyond the action's own permission, and of the policy's text.
+// @module-tag long
 import { beforeAll, describe, expect, test } from 'vitest';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import { allow, ENCRYPT, runScript, seedRole, toPolicy } from '../../support/aws/role-project.js';

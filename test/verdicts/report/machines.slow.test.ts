@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag etcd
 import { expect, test } from 'vitest';
 import { Machines } from '../../support/machines/machines.js';

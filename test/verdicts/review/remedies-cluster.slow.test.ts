@@ -1,4 +1,3 @@
-// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for a cluster's certificates, HSMs, backups and mutual TLS.

@@ -1,5 +1,4 @@
 // In CI, states.slow.test.ts and stores.test.ts cover these rules.
-// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for a cluster's network, and for its key store.

@@ -1,4 +1,3 @@
-// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for users, quorums and keys.

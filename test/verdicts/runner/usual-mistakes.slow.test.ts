@@ -1,5 +1,6 @@
 // The usual mistakes with Decrypt, Verify, VerifyMac and searches, as `run`, `check` and a kit
 // explain them.
+// @module-tag long
 import { createHash } from 'node:crypto';
 import { KMS, type SigningAlgorithmSpec, type VerifyRequest } from '@aws-sdk/client-kms';
 import pkcs11 from 'pkcs11js';

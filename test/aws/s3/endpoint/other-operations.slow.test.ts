@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { S3_ACTIONS } from '../../../../src/aws/s3/action-table.js';
 import { currentServiceModel } from '../../../support/aws/botocore-model.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag linux
 import { expect, test } from 'vitest';
 import { sum } from '../../../../src/core/counts.js';
