@@ -6,7 +6,6 @@ import { findMode } from './scripts/testing/modes.mjs';
 import { findAwsCli, findChrome, isDebianAwsCli } from './scripts/testing/programs.mjs';
 import { listTests, read, TOOL_LINES } from './scripts/testing/test-files.mjs';
 import { tryOr } from './src/core/fallback.js';
-import { hasBuiltInSqlite } from './src/core/packaging/built-in-sqlite.js';
 import { resetEnvironment } from './test/support/runner/environment.js';
 import { LongFirst } from './test/support/runner/long-first.js';
 
@@ -26,7 +25,6 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     ['linux', process.platform === 'linux', 'it needs Linux'],
     ['debian', existsSync('/usr/bin/apt-get'), 'it needs Debian or Ubuntu'],
     ['loop-disk', canMountImages(), 'it needs root and loop devices'],
-    ['libsql', !hasBuiltInSqlite(), 'it compares libsql, which only Node.js 20 uses'],
   ] as const;
   const names = [
     ...TOOL_LINES.map(({ tag }) => tag),
@@ -34,7 +32,6 @@ function listTags(aws: string | undefined, chrome: string | undefined) {
     'archive',
     'archive-sample',
     'follower-sample',
-    'guard',
     'packaging',
     'long',
   ];
@@ -81,10 +78,8 @@ const COMMON = {
   // for HSM processes; tests in which the time of a hash matters set the default again
   env: { KEYSPAN_PASSWORD_COST: '4' },
   experimental: { fsModuleCache: true },
-  // most code of tests is done before V8's optimizations have paid. Node 22 has other budgets
-  execArgv: ['--no-parallel-scavenge', '--min-semi-space-size=16', '--no-turbo-inlining'].concat(
-    process.version.startsWith('v20.') ? '--interrupt-budget=1000000' : [],
-  ),
+  // most code of tests is done before V8's optimizations have paid
+  execArgv: ['--no-parallel-scavenge', '--min-semi-space-size=16', '--no-turbo-inlining'],
   testTimeout: 180_000,
   hookTimeout: 180_000,
   // what a test waits for may take long on a busy machine, and each poll adds to its load

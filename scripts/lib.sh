@@ -3,8 +3,7 @@
 # It installs only what is missing, and installs system packages only as root or with
 # passwordless sudo.
 
-NODE_MAJOR=20
-NODE_MINOR=19
+NODE_MAJOR=26
 APT_WAIT_MINUTES=5
 APT_RETRY_SECONDS=3
 
@@ -17,17 +16,12 @@ have() { command -v "$1" >/dev/null 2>&1; }
 sha256() { if have sha256sum; then sha256sum "$@"; else shasum -a 256 "$@"; fi; }
 
 check_node() {
-  local version major minor
-  have node || die "Node.js >= $NODE_MAJOR.$NODE_MINOR is missing: https://nodejs.org/en/download"
+  local version
+  have node || die "Node.js >= $NODE_MAJOR is missing: https://nodejs.org/en/download"
   version=$(node --version)
   version=${version#v}
-  major=${version%%.*}
-  minor=${version#*.}
-  minor=${minor%%.*}
-  if ((major < NODE_MAJOR || (major == NODE_MAJOR && minor < NODE_MINOR))); then
-    die "Node.js $version is too old, >= $NODE_MAJOR.$NODE_MINOR is needed:" \
-      "https://nodejs.org/en/download"
-  fi
+  ((${version%%.*} >= NODE_MAJOR)) ||
+    die "Node.js $version is too old, >= $NODE_MAJOR is needed: https://nodejs.org/en/download"
   have npm || die "npm is missing; it comes with Node.js: https://nodejs.org/en/download"
 }
 

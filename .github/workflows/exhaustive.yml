@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     # test.yml explains the container and the steps that prepare it
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
       volumes: ['/dev:/dev']
     timeout-minutes: 240
@@ -42,7 +42,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24, check-latest: true }
+        with: { node-version: 26, check-latest: true }
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: 17 }
       # the steps of release.yml, so that the libraries come from the same system

@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     # test.yml explains the container and the steps that prepare it
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
       volumes: ['/dev:/dev']
     timeout-minutes: 120
@@ -56,7 +56,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - if: github.event_name == 'push'
         name: Check the tag
         run: scripts/release notes "$GITHUB_REF_NAME"
@@ -74,7 +74,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: 17 }
       - uses: actions/download-artifact@v8
@@ -107,7 +107,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24, check-latest: true }
+        with: { node-version: 26, check-latest: true }
       - if: runner.os == 'macOS'
         run: brew install softhsm
       - uses: actions/download-artifact@v8
@@ -129,7 +129,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: 17 }
       - uses: actions/download-artifact@v8
@@ -154,7 +154,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        image: ['node:20-bookworm-slim', 'node:slim', 'node:20-alpine']
+        image: ['node:26-bookworm-slim', 'node:slim', 'node:26-alpine']
         include:
           - { runner: macos-15, image: '' }
           - { runner: macos-15-intel, image: '' }
@@ -163,7 +163,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: actions/download-artifact@v8
         with:
           name: release

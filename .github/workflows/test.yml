@@ -21,7 +21,7 @@ jobs:
     # Ubuntu 24.04's OpenSSL 3.0.13 is reported to crash with its libp11:
     # https://github.com/OpenSC/libp11/pull/554
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Tests create namespaces and mount disks. They also wait for killed processes to disappear,
       # which takes an init that reaps them.
       options: --privileged --init
@@ -53,5 +53,5 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: 24, cache: npm }
+        with: { node-version: 26, cache: npm }
       - run: ./scripts/test --containers

@@ -1,7 +1,7 @@
 # Copy this folder to .devcontainer in your project.
 services:
   workspace:
-    image: mcr.microsoft.com/devcontainers/javascript-node:22
+    image: mcr.microsoft.com/devcontainers/javascript-node:26
     command: sleep infinity
     volumes: ['..:/workspace']
     # share Keyspan's network, so that it is reachable at 127.0.0.1

@@ -3,13 +3,9 @@ import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { packageFile } from '../../dist/core/package-file.js';
-import { hasBuiltInSqlite } from '../../dist/core/packaging/built-in-sqlite.js';
-import { currentPlatform } from '../../dist/native-files/platform.js';
 
 /** Sources and source maps, which Node.js never loads. */
 const UNUSED = /\.(?:[cm]?ts|map)$/;
-/** npm installs libsql's binaries for both C libraries. */
-const OTHER_LIBC = currentPlatform().endsWith('-musl') ? '-gnu' : '-musl';
 
 const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 
@@ -18,13 +14,11 @@ function findPackage(name, from) {
   return folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
 }
 
-const isNeeded = (name) => !name.endsWith(OTHER_LIBC) && !(name === 'libsql' && hasBuiltInSqlite());
-
 /** The folders of all packages that a package depends on, directly or not. */
 function listDependencies(folder) {
   const { dependencies = {}, optionalDependencies = {} } = readManifest(folder);
   const names = Object.keys({ ...dependencies, ...optionalDependencies });
-  return names.filter(isNeeded).flatMap((name) => {
+  return names.flatMap((name) => {
     const found = findPackage(name, folder);
     if (found !== undefined) return [found, ...listDependencies(found)];
     // npm leaves out the optional packages of other platforms

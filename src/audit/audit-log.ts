@@ -327,7 +327,8 @@ export class AuditLog implements AsyncDisposable {
  */
 async function sha256(data: Uint8Array): Promise<string> {
   if (data.length < SYNC_HASH_MAX_BYTES) return createHash('sha256').update(data).digest('hex');
-  return Buffer.from(await webcrypto.subtle.digest('SHA-256', data)).toString('hex');
+  const digest = await webcrypto.subtle.digest('SHA-256', data as Uint8Array<ArrayBuffer>);
+  return Buffer.from(digest).toString('hex');
 }
 
 /** Formats a record. One that is too long is reduced to its time and event. */

@@ -185,19 +185,17 @@ export async function loadProgram(args: readonly string[]): Promise<Command> {
 }
 
 function createProgram(args: readonly string[]): Command {
-  return (
-    new Command('keyspan')
-      .description('An emulator of AWS CloudHSM and KMS, and a stand-in for SoftHSM2')
-      .version(readVersion())
-      .exitOverride()
-      .configureOutput({
-        writeErr: (text) => (hasFlag(args, '--json') ? undefined : note(text.trimEnd())),
-        // reportUsageError prints it
-        outputError: () => undefined,
-      })
-      // arguments after `aws` may look like keyspan's options
-      .enablePositionalOptions()
-      .configureHelp(configureHelp({ showsAll: hasFlag(args, '--all') }))
-      .withSharedOptions()
-  );
+  return new Command('keyspan')
+    .description('An emulator of AWS CloudHSM and KMS, and a stand-in for SoftHSM2')
+    .version(readVersion())
+    .exitOverride()
+    .configureOutput({
+      writeErr: (text) => (hasFlag(args, '--json') ? undefined : note(text.trimEnd())),
+      // reportUsageError prints it
+      outputError: () => undefined,
+    })
+    // arguments after `aws` may look like keyspan's options
+    .enablePositionalOptions()
+    .configureHelp(configureHelp({ showsAll: hasFlag(args, '--all') }))
+    .withSharedOptions();
 }

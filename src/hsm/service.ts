@@ -100,7 +100,7 @@ class Connection {
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => {
       if (!this.#greeted) socket.destroy();
     });
-    socket.on('data', (chunk) => this.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => log.debug({ err: error }, 'connection failed'));
     socket.once('close', () => this.#end());
     const { hsm: id, cluster, boot } = hsm.identity;

@@ -4,10 +4,9 @@ import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
-import { loadKoffiBinary, loadOptionalPackage } from '../core/packaging/optional-package.js';
+import { loadKoffiBinary } from '../core/packaging/optional-package.js';
 import { ownUserId, type Home } from '../core/home-paths.js';
 import { listUnrelatedEntries, isHome } from '../home/home-contents.js';
-import { hasBuiltInSqlite } from '../core/packaging/built-in-sqlite.js';
 import { LIMITS } from '../core/limits.js';
 import { findModuleLibrary } from '../core/pkcs11-libraries/module-profile.js';
 import { requireOwnHome } from '../home/home-owner.js';
@@ -79,7 +78,6 @@ function checkFolder(home: Home): void {
  */
 export async function loadModules(): Promise<void> {
   await provideArtifact('binding');
-  if (!hasBuiltInSqlite()) loadOptionalPackage('libsql');
   loadKoffiBinary();
 }
 

@@ -6,10 +6,7 @@ import { LIMITS } from '../core/limits.js';
 
 const chains = new WeakMap<Socket, ClientChain>();
 
-/**
- * Reads a client's certificates after the handshake. `getPeerX509Certificate` would be simpler, but
- * in Node 20 it never frees the issuers.
- */
+/** Reads a client's certificates after the handshake. */
 export function rememberChain(socket: TLSSocket): ClientChain | undefined {
   const chain: X509Certificate[] = [];
   // an empty object if the client has no certificate, and null if the socket is closed

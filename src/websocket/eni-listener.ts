@@ -163,7 +163,7 @@ export class EniListener {
   }
 
   /**
-   * @param stream the request's socket, or from Node.js 26 on a wrapper while a body is
+   * @param stream the request's socket, or a wrapper while a body is
    * outstanding. The wrapper says nothing about the client, and repeats the socket's errors.
    */
   #upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {

@@ -1,6 +1,5 @@
 // What another user of the machine can do with the secret `test`.
 // @module-tag linux
-// @module-tag guard
 // @module-tag follower-sample
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -1,6 +1,5 @@
-// From Node.js 26 on, a request that takes over its connection and announces a body reaches its
-// listener in a wrapper, which has no certificate and repeats the socket's errors.
-// @module-tag guard
+// A request that takes over its connection and announces a body reaches its listener in a wrapper,
+// which has no certificate and repeats the socket's errors.
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';

@@ -1,7 +1,6 @@
 // Who gets in from a second network namespace.
 // @module-tag linux
 // @module-tag network
-// @module-tag guard
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

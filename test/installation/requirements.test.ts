@@ -36,8 +36,8 @@ test('refuses a folder with other files, and names them', async () => {
 
 test('names an optional package that npm left out', async () => {
   await expect(loadModules()).resolves.toBeUndefined();
-  expect(() => loadOptionalPackage('@libsql/none')).toThrow(
-    /^The package @libsql\/none cannot be loaded \(Cannot find .*with its optional dependencies/,
+  expect(() => loadOptionalPackage('@koromix/none')).toThrow(
+    /^The package @koromix\/none cannot be loaded \(Cannot find .*with its optional dependencies/,
   );
 });
 

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'v
 import { RunDirectory, RunningCommand } from '../support/daemon/run-directory.js';
 import { blocksByHeading } from '../support/manual/recipes.js';
 import { installTool } from '../support/programs/npm-tool.js';
-import { otherNode } from '../support/programs/other-node.js';
 import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
@@ -16,8 +15,8 @@ import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 import { UnpackedTarball } from './vitest-project.js';
 
 const VITEST = 'node_modules/vitest/vitest.mjs';
-const OLDEST = { version: '3.2.4', nodeMajor: undefined };
-const NEWEST = { version: '5.1.2', nodeMajor: 22 };
+const OLDEST = '3.2.4';
+const PREVIOUS = '4.1.12';
 
 let tarball: UnpackedTarball;
 beforeAll(async () => {
@@ -77,15 +76,13 @@ describe('like every kit, it', () => {
   test(`${sharing}, with threads`, MANY_STEPS, () => share(runPuppets('threads'), tarball.command));
 });
 
-async function provide(wanted: typeof OLDEST | typeof NEWEST | undefined, { skip }: TestContext) {
-  if (!wanted) return { node: 'node', project: tarball.createProject() };
-  const node = wanted.nodeMajor === undefined ? 'node' : otherNode(wanted.nodeMajor);
-  if (node === undefined) return skip('nodejs.org cannot be reached');
-  const program = await installTool(`vitest@${wanted.version}`, 'vitest').catch((error: Error) => {
+async function provide(version: string | undefined, { skip }: TestContext): Promise<string> {
+  if (!version) return tarball.createProject();
+  const program = await installTool(`vitest@${version}`, 'vitest').catch((error: Error) => {
     skip(isExcusedOutage(error.message), 'the registry cannot be reached');
     throw error;
   });
-  return { node, project: tarball.createProject(join(program, '../../vitest')) };
+  return tarball.createProject(join(program, '../../vitest'));
 }
 
 /** Without --minWorkers, this vitest terminates such threads in the middle of their tests. */
@@ -97,14 +94,14 @@ const VERSIONS = [
   ['the oldest vitest', ['--pool=forks'], OLDEST],
   ['the oldest vitest, in threads that stay', LASTING_THREADS, OLDEST],
   ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
-  ['the newest vitest', ['--pool=forks'], NEWEST],
+  ['the previous vitest', ['--pool=forks'], PREVIOUS],
 ] as const;
 
 test.for(sample(VERSIONS, 1))(
   'only the files and tests that a drill needs run with %s',
   MANY_STEPS,
   async ([, pool, wanted], context) => {
-    const { node, project } = await provide(wanted, context);
+    const project = await provide(wanted, context);
     write(project, 'drilled/other.spec.mjs', "throw new Error('imported');");
     const source = `import { beforeAll, describe, expect, test } from 'vitest';
       test('other', () => expect.unreachable());
@@ -113,7 +110,7 @@ test.for(sample(VERSIONS, 1))(
     write(project, 'drilled/chosen.spec.mjs', source);
     const chosen = choose('drilled/chosen.spec.mjs > group > a (2)');
     const env = { ...createEnvironment(process.env), ...chosen };
-    const { code, stdout } = await start(project, [node, VITEST, 'run', 'drilled/', ...pool], env)
+    const { code, stdout } = await start(project, ['node', VITEST, 'run', 'drilled/', ...pool], env)
       .ended;
     expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed .*\(4\)/);
     expect(code).toBe(0);
@@ -124,8 +121,8 @@ test.for(sample(VERSIONS, 2))(
   'fixtures and reasons work with %s',
   MANY_STEPS,
   async ([, pool, wanted], context) => {
-    const { node, project } = await provide(wanted, context);
-    const command = [node, VITEST, 'run', 'features/', '--maxWorkers=3', ...pool, ...REPORTERS];
+    const project = await provide(wanted, context);
+    const command = ['node', VITEST, 'run', 'features/', '--maxWorkers=3', ...pool, ...REPORTERS];
     const env = createEnvironment(process.env, '--hsms 2');
     const { stderr } = await start(project, command, env).ended;
     const disturbing = containing(/would disturb the tests that run concurrently/);

@@ -23,13 +23,11 @@ import { ConsolePage } from '../support/daemon/console-page.js';
 import { onBareMachine, type MachineOptions } from '../support/programs/bare-machine.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
-import { otherNode } from '../support/programs/other-node.js';
 import { isExcusedOutage } from '../support/programs/registry.js';
 import { PACK_TIMEOUT_MS, packRelease } from '../support/programs/release-files.js';
 import { readFiles } from '../support/tidy.js';
 
 const INSTALL_MS = 600_000;
-const NEWEST_NODE = 26;
 const QUICK = ['--prefer-offline', '--no-audit', '--no-fund'];
 
 /** A KMS operation, and a PKCS #11 operation in the profile that also needs koffi. */
@@ -185,16 +183,6 @@ describe('the package, installed into an empty folder', () => {
   test('works for an unprivileged user without a compiler', async ({ skip }) => {
     skip(unreachable !== undefined, unreachable);
     await expectOperations(project);
-  });
-
-  test('does so on the newest Node.js too', { timeout: INSTALL_MS }, async ({ skip }) => {
-    skip(unreachable !== undefined, unreachable);
-    const node = otherNode(NEWEST_NODE);
-    if (node === undefined) return skip('nodejs.org cannot be reached');
-    const other = createProject();
-    const installed = await install(other, node);
-    expect(installed, installed.stderr).toMatchObject({ code: 0 });
-    await expectOperations(other, { node });
   });
 
   test('works with pnpm, without approving builds', { timeout: INSTALL_MS }, async ({ skip }) => {

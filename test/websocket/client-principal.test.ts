@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-// in Node 20, `toLegacyObject` breaks node:tls for the whole process unless that is loaded first
 import { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import {

@@ -1,4 +1,3 @@
-// @module-tag guard
 import { execFile, spawn } from 'node:child_process';
 import { Agent, request } from 'node:https';
 import { connect as connectTls, createSecureContext, type TLSSocket } from 'node:tls';

@@ -1,4 +1,3 @@
-// @module-tag guard
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { Server as HttpsServer } from 'node:https';

@@ -1,11 +1,9 @@
 // AWS's managed policies, and what they say about services. scripts/build/pack-aws-data.mjs writes
 // both files, and they are read only when something needs them.
 import { readFileSync } from 'node:fs';
-import type * as Zlib from 'node:zlib';
 import { formatArn, localizeArn } from '../../core/arn.js';
 import { once } from '../../core/memo.js';
 import { packageFile } from '../../core/package-file.js';
-import { loadBuiltIn } from '../../core/processes/built-in-module.js';
 import { parsePolicy, type PolicyDocument } from './policy-document.js';
 
 const toArn = (name: string): string => formatArn('iam', '', 'aws', `policy/${name}`);
@@ -13,7 +11,7 @@ const documents = new Map<string, PolicyDocument>();
 
 /** By the part of the ARN that follows `policy/`. */
 const readTexts = once((): ReadonlyMap<string, string> => {
-  const { gunzipSync } = loadBuiltIn('node:zlib') as typeof Zlib;
+  const { gunzipSync } = process.getBuiltinModule('node:zlib');
   const table = gunzipSync(readFileSync(packageFile('dist/aws-data/policies.tsv.gz'))).toString();
   return new Map(table.split('\n').map((row) => row.split('\t') as [string, string]));
 });

@@ -8,7 +8,6 @@ import { WebSocket, type ClientOptions } from 'ws';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import { sendHandshake } from './handshake.js';
-import { KEY_EXCHANGE } from './key-exchange.js';
 import { PeerChain } from './refused-chain.js';
 import { checkHsmIdentity } from './server-identity.js';
 import { UnexpectedResponse } from '../service-error.js';
@@ -36,7 +35,6 @@ export async function openEniSocket<T>(
 ): Promise<T> {
   const chain = new PeerChain();
   const socket = new WebSocket(endpoint, subprotocol, {
-    ...KEY_EXCHANGE,
     ...chooseCiphers(),
     ...options,
     // ws passes this option on to `tls.connect`

@@ -23,7 +23,13 @@ async function importKeys(pkcs8: Uint8Array): Promise<webcrypto.CryptoKeyPair> {
   const algorithm = chooseAlgorithm(key);
   const spki = createPublicKey(key).export({ format: 'der', type: 'spki' });
   return {
-    privateKey: await subtle.importKey('pkcs8', pkcs8, algorithm, false, ['sign']),
+    privateKey: await subtle.importKey(
+      'pkcs8',
+      pkcs8 as Uint8Array<ArrayBuffer>,
+      algorithm,
+      false,
+      ['sign'],
+    ),
     publicKey: await subtle.importKey('spki', spki, algorithm, true, ['verify']),
   };
 }

@@ -1,4 +1,3 @@
-import { groupBy } from '../../core/text/group-by.js';
 import { createHash, randomBytes } from 'node:crypto';
 import { noteChosenId } from '../../core/ids.js';
 import type { CommitPart, Compare, Write } from '../../core/commit.js';
@@ -111,7 +110,8 @@ export class Network implements Scope {
     value: string,
   ): readonly Resource<K>[] {
     const name = `${kind} ${field}`;
-    const index = this.#indexes.get(name) ?? groupBy(this.list(kind), (one): unknown => one[field]);
+    const index =
+      this.#indexes.get(name) ?? Map.groupBy(this.list(kind), (one): unknown => one[field]);
     this.#indexes.set(name, index);
     return (index.get(value) ?? []) as Resource<K>[];
   }

@@ -4,9 +4,8 @@ const LEVEL = '@SECLEVEL=';
 const TLS_1_3_SUITE = /^!?TLS_/;
 
 /**
- * Returns the option `ciphers` for a TLS server or client, with OpenSSL's security level 1. That is
- * the default up to Node.js 22. Later versions have level 2, which refuses users' certificates if
- * an RSA key has fewer than 2,048 bits.
+ * Returns the option `ciphers` for a TLS server or client, with OpenSSL's security level 1. Node's
+ * own level 2 refuses users' certificates if an RSA key has fewer than 2,048 bits.
  * @param ciphers by default Node's own, which a user can replace with `--tls-cipher-list`
  */
 export function pinSecurityLevel(ciphers: string = tls.DEFAULT_CIPHERS): string {

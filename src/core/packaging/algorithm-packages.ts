@@ -1,5 +1,5 @@
-// The packages that implement what SoftHSM lacks. They are ES modules, which Node.js 21 and 22.0 to
-// 22.11 cannot require, so the build turns each module into a CommonJS bundle.
+// The packages that implement what SoftHSM lacks. The build turns each of their modules into a
+// CommonJS bundle, which an HSM loads when it first needs that algorithm.
 import { createRequire } from 'node:module';
 import { KeyspanError } from '../errors.js';
 import { packageFile } from '../package-file.js';

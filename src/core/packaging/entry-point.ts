@@ -1,13 +1,25 @@
 import { describeArchiveDamage } from './archive-check.js';
 
+/** as `engines` in package.json, about which npm only warns */
+const NODE_MAJOR_MIN = 26;
+
+function refuse(reason: string): void {
+  process.stderr.write(`keyspan: ${reason}\n`);
+  process.exitCode = 1;
+}
+
 /** Runs an executable. It uses little other code, so it can report that the rest is damaged. */
 export async function runEntryPoint(main: (args: string[]) => Promise<number>): Promise<void> {
+  const { node } = process.versions;
+  if (Number.parseInt(node, 10) < NODE_MAJOR_MIN) {
+    const advice = `Install Node.js ${NODE_MAJOR_MIN}, or use Keyspan's archive.`;
+    return refuse(`Node.js ${node} is too old. ${advice}`);
+  }
   try {
     process.exitCode = await main(process.argv.slice(2));
   } catch (error) {
     const damage = describeArchiveDamage();
     if (damage === undefined) throw error;
-    process.stderr.write(`keyspan: ${damage}\n`);
-    process.exitCode = 1;
+    refuse(damage);
   }
 }

@@ -29,9 +29,9 @@ export const HSM_FLAGS: readonly string[] = [
 
 /**
  * Code prepended to the programs that run with these flags (scripts/build/pack.mjs). It resets the
- * flags, which is safe because the heap has already been sized. Up to Node.js 22, V8 uses Node's
- * precompiled built-in modules only while the flags in its version tag have their default values,
- * and compiling those modules slows down every start.
+ * flags, which is safe because the heap has already been sized. V8 uses Node's precompiled built-in
+ * modules only while the flags in its version tag have their default values, and compiling those
+ * modules slows down every start.
  */
 export const PROLOGUE = `
 for (const flag of ['min-semi-space-size', 'max-semi-space-size', 'initial-old-space-size']) {

@@ -90,7 +90,7 @@ class DirectConnection {
   static serve(hsm: Hsm, permits: PermitFile, socket: Socket): void {
     const connection = new DirectConnection(hsm, permits, socket);
     socket.setTimeout(LIMITS.frame_hello_timeout_ms, () => socket.destroy());
-    socket.on('data', (chunk) => connection.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => connection.#receive(chunk));
     socket.on('error', () => undefined);
   }
 

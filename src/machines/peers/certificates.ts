@@ -58,6 +58,7 @@ export function issueCredentials(authority: KeyAndCertificate, { kind, id }: Sub
 
 /** @param certificate one whose chain has been verified */
 export function readSubject({ subject }: PeerCertificate): Subject | undefined {
+  if (typeof subject.CN !== 'string') return undefined;
   const [kind, id = ''] = subject.CN.split(':');
   return kind === 'machine' || kind === 'invitation' ? { kind, id } : undefined;
 }

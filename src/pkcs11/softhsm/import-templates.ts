@@ -80,7 +80,7 @@ type Halves = [shared: Attributes, secret: Attributes, open: Attributes];
 
 function splitRsa(key: KeyObject): Halves {
   const jwk = key.export({ format: 'jwk' });
-  const read = (name: string): Buffer => Buffer.from(String(jwk[name]), 'base64url');
+  const read = (name: keyof typeof jwk): Buffer => Buffer.from(jwk[name] as string, 'base64url');
   const numbers = {
     PRIVATE_EXPONENT: read('d'),
     PRIME_1: read('p'),

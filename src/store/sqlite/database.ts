@@ -6,7 +6,7 @@ export interface Statement<Parameters extends SqlValue[], Row> {
   run(...parameters: Parameters): unknown;
 }
 
-/** The part of SQLite's API that the store uses, as Node's built-in module has it. */
+/** The part of SQLite's API that the store uses, with types for each statement. */
 export interface Database {
   exec(sql: string): unknown;
   prepare<Parameters extends SqlValue[], Row>(sql: string): Statement<Parameters, Row>;

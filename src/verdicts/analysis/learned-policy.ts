@@ -1,5 +1,4 @@
 // Builds an IAM policy from the permissions that a command has used. Pure.
-import { groupBy } from '../../core/text/group-by.js';
 import type { PolicyCondition } from '../../protocol/aws/policy-explanation.js';
 import type { PermissionUse } from '../../protocol/keyspan/role-actions.js';
 import { ResourceNames, type ResourceName } from './resource-names.js';
@@ -35,8 +34,8 @@ export function nameUses(
 
 /** Groups items whose keys have the same JSON. The order does not depend on that of the items. */
 export function groupByJson<T>(items: readonly T[], toKey: (item: T) => unknown): Group<T>[] {
-  const groups = groupBy(items, (item) => JSON.stringify(toKey(item)));
-  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group);
+  const groups = Map.groupBy(items, (item) => JSON.stringify(toKey(item)));
+  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group as [T, ...T[]]);
 }
 
 export const listActions = (uses: readonly { readonly action: string }[]): string[] =>

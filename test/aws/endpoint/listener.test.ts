@@ -1,4 +1,3 @@
-// @module-tag guard
 import { createServer, get, type IncomingMessage } from 'node:http';
 import { Agent, get as getTls } from 'node:https';
 import { connect, type Socket } from 'node:net';

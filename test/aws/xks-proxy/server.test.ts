@@ -1,4 +1,3 @@
-// @module-tag guard
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { Server } from 'node:https';
 import { Socket } from 'node:net';

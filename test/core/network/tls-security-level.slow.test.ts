@@ -1,5 +1,4 @@
-// Node.js 24 and newer refuse RSA-1024 by default. The tag `guard` repeats this file there.
-// @module-tag guard
+// Node.js refuses RSA-1024 by default.
 // @module-tag etcd
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

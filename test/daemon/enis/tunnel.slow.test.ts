@@ -1,4 +1,3 @@
-// @module-tag guard
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';

@@ -1,5 +1,4 @@
 // @module-tag etcd
-// @module-tag guard
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

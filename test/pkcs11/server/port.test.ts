@@ -1,5 +1,4 @@
 // The port's greeting and limits, in front of a server without clusters.
-// @module-tag guard
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { pino } from 'pino';

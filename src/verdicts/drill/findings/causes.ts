@@ -1,5 +1,4 @@
 // Explains the rows of a drill with one block for each cause.
-import { groupBy } from '../../../core/text/group-by.js';
 import { printable } from '../../../core/text/printable-text.js';
 import type { CommonCause } from '../advice.js';
 import { showsNothing } from '../outcome.js';
@@ -31,7 +30,7 @@ const rank = ([first]: Rows): number =>
   showsNothing(first) ? ORDER.length : ORDER.indexOf(getCommonCause(first));
 
 export function formatCauses(rows: readonly DrillRow[]): string[] {
-  const groups = [...groupBy(rows, identifyCause).values()];
+  const groups = [...Map.groupBy(rows, identifyCause).values()] as [DrillRow, ...DrillRow[]][];
   return groups.toSorted((a, b) => rank(a) - rank(b)).map(formatGroup);
 }
 
@@ -41,7 +40,7 @@ function formatGroup(rows: Rows): string {
   const differs = ({ failure, advice }: DrillRow): boolean =>
     failure !== first.failure || advice !== first.advice;
   if (cause && others.some(differs)) return formatCommonCause(cause, rows);
-  const byFailure = groupBy(others, ({ description }) => description);
+  const byFailure = Map.groupBy(others, ({ description }) => description);
   const same = [...byFailure].map(([description, alike]) => {
     const when = description === first.description ? '' : ` when ${description},`;
     return printable(`  The same happens${when} at ${formatNames(alike.map(formatPlace))}.`);

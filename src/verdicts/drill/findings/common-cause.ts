@@ -1,5 +1,4 @@
 // One short block for the rows of several failures that reveal the same lack in a program.
-import { groupBy } from '../../../core/text/group-by.js';
 import { CLEANS_UP } from '../../../protocol/keyspan/drill/call-kinds.js';
 import { formatFinding } from '../../finding-text.js';
 import { listLastLines } from '../../runner/output-log.js';
@@ -34,7 +33,7 @@ const listFailures = (rows: readonly DrillRow[]): string =>
 
 export function formatCommonCause(cause: CommonCause, rows: Rows): string {
   const example = rows.find(({ injected }) => injected?.error !== undefined) ?? rows[0];
-  const byAdvice = groupBy(rows, ({ advice }) => advice);
+  const byAdvice = Map.groupBy(rows, ({ advice }) => advice);
   const hints = new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]);
   const lines = formatFinding({
     severity: nameSeverity(example),

@@ -4,7 +4,6 @@ import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
 import type { DrillReport } from '../rows.js';
 import type { UntriedPlace, UntriedReason } from './coverage.js';
-import { groupBy } from '../../../core/text/group-by.js';
 
 /** how many calls or places are named for each reason. The JSON report has all */
 const NAMES_SHOWN = 3;
@@ -55,7 +54,7 @@ export function formatTried({ places: { tried, total }, partial }: DrillReport):
 
 export function formatUntried(report: DrillReport): string {
   const { places, untried, leftOut = [], varyingWork = [], selection } = report;
-  const byReason = groupBy(untried, ({ reason }): string => reason);
+  const byReason = Map.groupBy(untried, ({ reason }): string => reason);
   const ofPlaces = Object.entries(DESCRIPTIONS).flatMap(([reason, describe]) => {
     const ofReason = byReason.get(reason);
     return ofReason ? describe(ofReason) : [];

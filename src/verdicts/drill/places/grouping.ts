@@ -1,6 +1,5 @@
 // Treats many sites of one kind, such as a loop over 500 keys, as a few. Pure.
 import { LIMITS } from '../../../core/limits.js';
-import { groupBy } from '../../../core/text/group-by.js';
 import type { KnownSite } from './sites.js';
 
 /** Many sites, of which a few count as places. */
@@ -51,7 +50,7 @@ const RULES: readonly GroupingRule[] = [
 ];
 
 function divide(sites: readonly KnownSite[], { findKind }: GroupingRule): KnownSite[][] {
-  const kinds = groupBy(sites, (site) =>
+  const kinds = Map.groupBy(sites, (site) =>
     JSON.stringify([site.call, site.isUnseen, ...findKind(site)]),
   );
   return [...kinds.values()];

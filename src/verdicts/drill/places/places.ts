@@ -7,7 +7,6 @@ import {
 } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { chooseDuration, chooseNth, FAILURES, type Normal } from '../failures.js';
 import type { DrillPlan } from '../plan.js';
-import { groupBy } from '../../../core/text/group-by.js';
 import { GroupedSites, type SiteGroup } from './grouping.js';
 import { SiteNames } from './site-names.js';
 import { countStartUpCalls, listSites, type KnownSite } from './sites.js';
@@ -69,7 +68,7 @@ export class Places {
   sort(sites: readonly KnownSite[]): KnownSite[] {
     const name = (site: KnownSite): string => this.names.format(site, 'by name');
     const calls = FAILURES[this.failure].listCalls(this.#normal);
-    const ranked = [...groupBy(sites, ({ call }) => call).values()].flatMap((ofCall) =>
+    const ranked = [...Map.groupBy(sites, ({ call }) => call).values()].flatMap((ofCall) =>
       ofCall
         .toSorted((a, b) => name(a).localeCompare(name(b), 'en', { numeric: true }))
         .map((site, turn) => ({ site, rank: turn * calls.length + calls.indexOf(site.call) })),

@@ -3,7 +3,6 @@ import { printable } from '../../../core/text/printable-text.js';
 import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js';
 import type { Site } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { nameOwnCall } from '../call-names.js';
-import { groupBy } from '../../../core/text/group-by.js';
 
 /** A key whose alias or label differs from run to run is known by its number. */
 export type KeyNaming = 'by name' | 'by number';
@@ -21,7 +20,7 @@ const byStart = ({ process: first }: Site, { process: second }: Site): number =>
  * because parallel processes make their first calls in any order.
  */
 function numberProcesses(sites: readonly Site[], naming: KeyNaming): Map<Site, number> {
-  const alike = groupBy(sites, (site) =>
+  const alike = Map.groupBy(sites, (site) =>
     JSON.stringify([site.call, nameKey(site, naming), site.process?.name]),
   );
   const entries = [...alike.values()].flatMap((members) =>

@@ -25,7 +25,6 @@ export async function runProbe(
   child.once('close', () => closed.abort());
   const exit = waitForExit(child);
 
-  // not AbortSignal.timeout, which Node.js 20 can garbage-collect inside AbortSignal.any
   const exited = abortWhenSettled(exit);
   await pause(limitMs, AbortSignal.any([serverEnded, exited]));
   const hasEndedInTime = exited.aborted;
