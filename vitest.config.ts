@@ -77,7 +77,7 @@ const COMMON = {
   allowOnly: false,
   // for HSM processes; tests in which the time of a hash matters set the default again
   env: { KEYSPAN_PASSWORD_COST: '4' },
-  experimental: { fsModuleCache: true },
+  fsModuleCache: true,
   // most code of tests is done before V8's optimizations have paid
   execArgv: ['--no-parallel-scavenge', '--min-semi-space-size=16', '--no-turbo-inlining'],
   testTimeout: 180_000,

@@ -135,8 +135,8 @@ describe('the project', () => {
     const code = (banned: RegExp): string[] =>
       wordViolations(source, { banned, inComments: false });
     expect(code(/\bconsole\.log\b/)).toEqual([]);
-    // some supported versions of Node.js lack it, so use `loadBuiltIn`
-    expect(code(/\bgetBuiltinModule\b/)).toEqual([]);
+    // a property that nobody awaits cannot fail its test
+    expect(wordViolations(tests, { banned: /^\s*fc\.assert\(/, inComments: false })).toEqual([]);
     expect(code(/(?::|<|\bas)\s*any\b/)).toEqual([]);
     expect(code(/^export default\b/)).toEqual([]);
     expect(code(/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?(?:enum|namespace)\s/)).toEqual([]);

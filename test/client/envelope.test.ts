@@ -124,7 +124,7 @@ describe('round trips', () => {
     const bytes = fc.uint8Array({ maxLength: 300 });
     const size = fc.integer({ min: 1, max: 400 });
     await fc.assert(
-      fc.asyncProperty(bytes, size, size, async (plaintext, write, read) => {
+      fc.property(bytes, size, size, async (plaintext, write, read) => {
         const opened = await open(await seal(plaintext, write), read);
         expect(opened.equals(plaintext)).toBe(true);
       }),

@@ -239,7 +239,7 @@ test(
   async () => {
     const seed = fuzzSeed(SEED);
     const lives = fc.array(fc.tuple(fc.nat(999), fc.nat(5)), { minLength: 36, maxLength: 36 });
-    const property = fc.asyncProperty(lives, async (numbers) => {
+    const property = fc.property(lives, async (numbers) => {
       const history = await live(numbers.map(chooseRare));
       if (seed === SEED) expect(new Set(history)).toEqual(new Set(TITLES));
     });

@@ -134,34 +134,31 @@ const edgeCaseSteps: Step[] = [
 test('SQLite behaves like the in-memory store, even across restarts', async () => {
   let conflicts = 0;
   let compacted = 0;
-  const property = fc.asyncProperty(
-    fc.array(step, { minLength: 10, maxLength: 60 }),
-    async (all) => {
-      const directory = mkdtempSync(join(tmpdir(), 'keyspan-test-'));
-      const model = await MemoryStore.open();
-      let store = await SqliteStore.open(directory);
-      try {
-        for (const wanted of all) {
-          if (wanted.do === 'reopen') {
-            const { id } = store;
-            await store[Symbol.asyncDispose]();
-            store = await SqliteStore.open(directory);
-            expect(store.id).toBe(id);
-            continue;
-          }
-          const part = wanted.do === 'commit' ? await buildCommit(model, wanted) : undefined;
-          const expected = await captureOutcome(perform(model, wanted, part));
-          expect(await captureOutcome(perform(store, wanted, part))).toEqual(expected);
-          if (JSON.stringify(expected)?.includes('StoreConflict')) conflicts += 1;
-          if (JSON.stringify(expected)?.includes('StoreCompacted')) compacted += 1;
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), async (all) => {
+    const directory = mkdtempSync(join(tmpdir(), 'keyspan-test-'));
+    const model = await MemoryStore.open();
+    let store = await SqliteStore.open(directory);
+    try {
+      for (const wanted of all) {
+        if (wanted.do === 'reopen') {
+          const { id } = store;
+          await store[Symbol.asyncDispose]();
+          store = await SqliteStore.open(directory);
+          expect(store.id).toBe(id);
+          continue;
         }
-      } finally {
-        await store[Symbol.asyncDispose]();
-        await model[Symbol.asyncDispose]();
-        rmSync(directory, { recursive: true });
+        const part = wanted.do === 'commit' ? await buildCommit(model, wanted) : undefined;
+        const expected = await captureOutcome(perform(model, wanted, part));
+        expect(await captureOutcome(perform(store, wanted, part))).toEqual(expected);
+        if (JSON.stringify(expected)?.includes('StoreConflict')) conflicts += 1;
+        if (JSON.stringify(expected)?.includes('StoreCompacted')) compacted += 1;
       }
-    },
-  );
+    } finally {
+      await store[Symbol.asyncDispose]();
+      await model[Symbol.asyncDispose]();
+      rmSync(directory, { recursive: true });
+    }
+  });
   await fc.assert(property, { numRuns: 40, examples: [[edgeCaseSteps]] });
   // check that the steps covered conflicts and compaction
   expect(conflicts).toBeGreaterThan(0);

@@ -65,8 +65,8 @@ describe('the encoding', () => {
     ),
   }));
 
-  test('is compatible with another implementation, both ways', () => {
-    fc.assert(
+  test('is compatible with another implementation, both ways', async () => {
+    await fc.assert(
       fc.property(tree, (value) => {
         expect(decodeCborItem(encodeCborItem(value))).toEqual(value);
         expect(asNumbers(decoder.decode(encodeCborItem(value)))).toEqual(value);
@@ -76,8 +76,8 @@ describe('the encoding', () => {
     );
   });
 
-  test('returns integers as numbers while they are exact', () => {
-    fc.assert(
+  test('returns integers as numbers while they are exact', async () => {
+    await fc.assert(
       fc.property(
         fc.maxSafeInteger().map((value) => value + 0),
         (value) => {

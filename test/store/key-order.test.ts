@@ -6,9 +6,9 @@ const key = fc.string({ unit: 'binary', maxLength: 6 });
 const sign = (n: number): number => Math.sign(n);
 const inBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
-test('keys compare as their UTF-8 bytes do', () => {
+test('keys compare as their UTF-8 bytes do', async () => {
   expect(compareKeys('\uffff', '\u{10000}')).toBeLessThan(0);
-  fc.assert(
+  await fc.assert(
     fc.property(key, key, (a, b) => {
       expect(sign(compareKeys(a, b))).toBe(sign(inBytes(a, b)));
     }),
@@ -16,10 +16,10 @@ test('keys compare as their UTF-8 bytes do', () => {
   );
 });
 
-test('selects the same keys as a filter of the sorted list', () => {
+test('selects the same keys as a filter of the sorted list', async () => {
   const short = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\uffff', '\u{1f600}') });
   const change = fc.record({ key: short, remove: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 60 }),
       short,

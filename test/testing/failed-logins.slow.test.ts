@@ -195,7 +195,7 @@ test('after any history, the user is locked by five failures of running tests in
   });
   const begin = (pid: number) => keyspan.beginTestOf({ pid }, 'generated');
 
-  const property = fc.asyncProperty(fc.array(step, { minLength: 30 }), async (history) => {
+  const property = fc.property(fc.array(step, { minLength: 30 }), async (history) => {
     const tests = new Map<number, Keyspan>();
     /** the worker of each failure that counts */
     let counted: number[] = [];

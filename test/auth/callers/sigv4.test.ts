@@ -417,7 +417,7 @@ const flip = (end: string): string => `${end.startsWith('1') ? '2' : '1'}${end.s
 describe("AWS's own signer", () => {
   test('produces requests that are accepted, and refused after any change', async () => {
     await fc.assert(
-      fc.asyncProperty(requests, scopes, async ({ own, ...parts }, scope) => {
+      fc.property(requests, scopes, async ({ own, ...parts }, scope) => {
         const request: ToSign = { ...parts, headers: { host: '127.0.0.1:4599', ...own } };
         const signed = onTheWire(
           request,
@@ -459,8 +459,8 @@ describe('for arbitrary input', () => {
     fc.tuple(anything, anything),
   );
 
-  test('a refusal is one of the known errors', () => {
-    fc.assert(
+  test('a refusal is one of the known errors', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           method: anything,

@@ -65,7 +65,7 @@ function isAllowed(scene: Scene, fixes: readonly PolicyFix[]): boolean {
 
 const inVpc = (vpc: string) => ({ StringEquals: { 'aws:SourceVpc': vpc } });
 
-test('the statements allow the request and none is spare, unless a Deny or a condition decides', () => {
+test('the statements allow the request and none is spare, unless a Deny or a condition decides', async () => {
   const statements = (more: object) => {
     const statement = fc.record({
       Effect: fc.constantFrom('Allow', 'Allow', 'Allow', 'Deny'),
@@ -101,7 +101,7 @@ test('the statements allow the request and none is spare, unless a Deny or a con
     const without = fixes.map((spare) => fixes.filter((one) => one !== spare));
     expect(without.filter((fewer) => isAllowed(scene, fewer))).toEqual([]);
   });
-  fc.assert(property, { numRuns: 600 });
+  await fc.assert(property, { numRuns: 600 });
   expect([...counts].sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4]);
 });
 

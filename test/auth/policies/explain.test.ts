@@ -218,9 +218,9 @@ const anyRequest: fc.Arbitrary<AccessRequest> = fc
 describe('every decision', () => {
   const policies = fc.oneof(anyPolicies, withoutResource);
 
-  test('is the same when it is explained', () => {
+  test('is the same when it is explained', async () => {
     let allowed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, policies, (asked, given) => {
         const decision = evaluate(asked, given);
         allowed += decision.allowed ? 1 : 0;
@@ -233,12 +233,12 @@ describe('every decision', () => {
     expect(allowed).toBeGreaterThan(0);
   });
 
-  test('to deny is unchanged when a Deny statement is added anywhere', () => {
+  test('to deny is unchanged when a Deny statement is added anywhere', async () => {
     const added = fc.record({
       key: keyStatement.map((one) => document([{ ...one, Effect: 'Deny' }], 'key')),
       own: identityStatement.map((one) => document([{ ...one, Effect: 'Deny' }], 'identity')),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anyRequest, anyPolicies, added, (asked, given, { key, own }) => {
         if (evaluate(asked, given).allowed) return;
         const { resource } = given;

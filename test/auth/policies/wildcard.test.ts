@@ -27,10 +27,10 @@ describe('matchesPattern', () => {
     expect(matchesPattern(readPattern(pattern), text)).toBe(expected);
   });
 
-  test('agrees with a regular expression', () => {
+  test('agrees with a regular expression', async () => {
     const letters = (max: number, unit: string): fc.Arbitrary<string> =>
       fc.string({ unit: fc.constantFrom(...unit.split('')), maxLength: max });
-    fc.assert(
+    await fc.assert(
       fc.property(letters(6, 'ab*?'), letters(8, 'ab'), (pattern, text) => {
         const regexSource = pattern.replaceAll('*', '.*').replaceAll('?', '.');
         expect(matchesPattern(readPattern(pattern), text)).toBe(

@@ -206,24 +206,21 @@ test('random requests have their first finding exactly where --enforce refuses o
     partition: mostly('aws-us-gov', 'aws', 15),
   });
   const endings = new Set<string>();
-  const property = fc.asyncProperty(
-    fc.array(step, { minLength: 12, maxLength: 16 }),
-    async (steps) => {
-      const accounts = await Promise.all([prepare(lenient), prepare(strict)]);
-      for (const { kind, ...choice } of steps) {
-        const story: Story = STEPS[kind](choice);
-        const [here, enforced] = await Promise.all(accounts.map((one) => settle(story(one))));
-        const [finding] = (await lenient.report()).findings;
-        expect(enforced === 'ok', enforced).toBe(here === 'ok' && !finding);
-        if (!finding) continue;
-        expect(here).toBe('ok');
-        expect((await strict.report()).findings).toMatchObject([{ rule: finding.rule }]);
-        // from here on, the two installations differ
-        return void endings.add(finding.rule);
-      }
-      endings.add('no finding');
-    },
-  );
+  const property = fc.property(fc.array(step, { minLength: 12, maxLength: 16 }), async (steps) => {
+    const accounts = await Promise.all([prepare(lenient), prepare(strict)]);
+    for (const { kind, ...choice } of steps) {
+      const story: Story = STEPS[kind](choice);
+      const [here, enforced] = await Promise.all(accounts.map((one) => settle(story(one))));
+      const [finding] = (await lenient.report()).findings;
+      expect(enforced === 'ok', enforced).toBe(here === 'ok' && !finding);
+      if (!finding) continue;
+      expect(here).toBe('ok');
+      expect((await strict.report()).findings).toMatchObject([{ rule: finding.rule }]);
+      // from here on, the two installations differ
+      return void endings.add(finding.rule);
+    }
+    endings.add('no finding');
+  });
   await fc.assert(property, { seed: fuzzSeed(), numRuns: sampleSize(20, 50) });
   expect([...endings]).toEqual(expect.arrayContaining(['no finding', 'recreated-principal']));
 }, 300_000);

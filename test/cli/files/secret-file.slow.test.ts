@@ -114,7 +114,7 @@ test('a format turns off the detection', () => {
   expect(() => read(SECRET, 'base64')).toThrow('not valid base64');
 });
 
-test('random secrets of every length are read from bytes, hex and base64', () => {
+test('random secrets of every length are read from bytes, hex and base64', async () => {
   const bytes = fc.noBias(fc.uint8Array({ minLength: 128, maxLength: 128 }));
   const layout = fc.tuple(fc.integer({ min: 1, max: 100 }), fc.constantFrom('\n', '\r\n', ' '));
   const property = fc.property(bytes, layout, (random, [width, separator]) => {
@@ -133,7 +133,7 @@ test('random secrets of every length are read from bytes, hex and base64', () =>
         expect(secret.compare(read(content).bytes)).toBe(0);
     }
   });
-  fc.assert(property, { seed: fuzzSeed(), numRuns: 20 });
+  await fc.assert(property, { seed: fuzzSeed(), numRuns: 20 });
 });
 
 test.each([30, 32, 48])('base64 of %i bytes that are mostly zero is read', (length) => {

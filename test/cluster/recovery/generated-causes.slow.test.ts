@@ -156,7 +156,7 @@ test('whatever stops a start, following the messages loses no key', MANY_STEPS, 
   const scene = await prepareHome();
   const { home, keys, run } = scene;
   const down = () => keyspan(['down'], { home: home.root });
-  const property = fc.asyncProperty(anyCauses, async (causes) => {
+  const property = fc.property(anyCauses, async (causes) => {
     scene.reset();
     try {
       await followMessages(scene, await breakHome(scene, causes));

@@ -239,7 +239,7 @@ describe.each(['random', 'sign'] as const)('after a fault, %s', (operation) => {
 
   test('reaches a healthy HSM however busy it is, and asks no HSM twice', async () => {
     const history = fc.array(request, { minLength: 2, maxLength: 4 });
-    const property = fc.asyncProperty(history, fc.constantFrom(0, 32), async (requests, fillTo) => {
+    const property = fc.property(history, fc.constantFrom(0, 32), async (requests, fillTo) => {
       hsms = [new FakeHsm(), new FakeHsm(), new FakeHsm()];
       session = await logIn({ fillTo });
       for (const { conditions, entry, healthy } of requests) {

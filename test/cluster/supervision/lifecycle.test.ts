@@ -294,8 +294,8 @@ const played = (moves: readonly string[]): World => {
 };
 
 describe('after any sequence of events', () => {
-  test('an HSM that should run ends up serving, with one process', () => {
-    fc.assert(
+  test('an HSM that should run ends up serving, with one process', async () => {
+    await fc.assert(
       fc.property(anyMoves, (moves) => {
         const world = played([...moves, 'run']);
         world.settle();
@@ -305,8 +305,8 @@ describe('after any sequence of events', () => {
     );
   });
 
-  test.each(['stop', 'kill'] as const)('an HSM after %s has no process', (intent) => {
-    fc.assert(
+  test.each(['stop', 'kill'] as const)('an HSM after %s has no process', async (intent) => {
+    await fc.assert(
       fc.property(anyMoves, (moves) => {
         const world = played([...moves, intent]);
         world.settle();
@@ -317,8 +317,8 @@ describe('after any sequence of events', () => {
     );
   });
 
-  test('a paused HSM does not serve', () => {
-    fc.assert(
+  test('a paused HSM does not serve', async () => {
+    await fc.assert(
       fc.property(anyMoves, (moves) => {
         const world = played([...moves, 'pause']);
         world.settle();

@@ -2,12 +2,12 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { InFlight } from '../../../src/core/tasks/in-flight.js';
 
-test('behaves like a Map with unique numbers', () => {
+test('behaves like a Map with unique numbers', async () => {
   const step = fc.oneof(
     fc.constant({ add: true, at: 0 }),
     fc.record({ add: fc.constant(false), at: fc.nat() }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const inFlight = new InFlight<string>();
       const model = new Map<number, string>();

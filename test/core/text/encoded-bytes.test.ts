@@ -26,13 +26,13 @@ function readSeededSecret(text: string, usualLength: number) {
   return isHex ? Buffer.from(digits, 'hex') : base64;
 }
 
-test("a seed's secret never becomes another key", () => {
+test("a seed's secret never becomes another key", async () => {
   const unit = fc.constantFrom('A', 'f', '0', '0x', 'Z', '+', '-', '=', '"', '\\n', '\n', 'ab12');
   const texts = fc.string({ unit, minLength: 1, maxLength: 6 }).filter((text) => /\S/.test(text));
   const isUnchanged = (text: string, usualLength: number): void => {
     expect(decodeSecret(text, usualLength)?.bytes).toEqual(readSeededSecret(text, usualLength));
   };
-  fc.assert(fc.property(texts, fc.integer({ min: 1, max: 6 }), isUnchanged), {
+  await fc.assert(fc.property(texts, fc.integer({ min: 1, max: 6 }), isUnchanged), {
     seed: 1,
     numRuns: 5_000,
   });

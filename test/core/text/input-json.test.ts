@@ -48,13 +48,13 @@ const PIECES = [
   '\u00a0',
 ];
 
-test('accepts what JSON.parse accepts, except repeated names', () => {
+test('accepts what JSON.parse accepts, except repeated names', async () => {
   const piece = fc.constantFrom(...PIECES);
   const texts = fc.oneof(
     fc.json({ maxDepth: 5 }),
     fc.array(piece).map((all) => all.join('')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       let value: unknown;
       try {

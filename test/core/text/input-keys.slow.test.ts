@@ -130,7 +130,7 @@ test('other mistakes are named too', () => {
   expect(() => readPrivateKey(ssh.join('\nAAAA\n'))).toThrow(/RSA or ECDSA.* -f COPY/);
 });
 
-test('damaged DER is read, or refused with an InputError', () => {
+test('damaged DER is read, or refused with an InputError', async () => {
   const samples = [
     'ec -in EC',
     'ec -in EC -param_enc explicit',
@@ -148,5 +148,5 @@ test('damaged DER is read, or refused with an InputError', () => {
       return error instanceof InputError;
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

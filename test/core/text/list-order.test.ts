@@ -10,9 +10,9 @@ test('sorts texts naturally, and puts missing values last in both directions', (
   expect(sortRows(rows, itself, true)).toEqual(['key-10', 'Key-9', 'a', undefined]);
 });
 
-test('the first rows are those of the whole order, so pages neither skip nor repeat a row', () => {
+test('the first rows are those of the whole order, so pages neither skip nor repeat a row', async () => {
   const values = fc.array(fc.option(fc.nat(5), { nil: undefined }), { maxLength: 60, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.integer({ min: 1, max: 20 }), fc.boolean(), (all, count, isDown) => {
       const sort = (first?: number) => sortRows([...all.keys()], (at) => all[at], isDown, first);
       expect(sort(count)).toEqual(sort().slice(0, count));

@@ -7,7 +7,10 @@ import { quoteForScript, quoteWord, sh } from '../../../src/core/text/shell-word
 const character = fc.constantFrom(
   ...'ab \'"\\$`!*?~#=,%;&|<>(){}[]-\n\t\u001b\u202eä🔑'.match(/./gsu),
 );
-const words = fc.sample(fc.string({ unit: character, maxLength: 8 }), { seed: 1, numRuns: 500 });
+const words = await fc.sample(fc.string({ unit: character, maxLength: 8 }), {
+  seed: 1,
+  numRuns: 500,
+});
 
 function passThrough(shell: string, quoted: readonly string[]): string[] {
   const script = `printf '%s\\0' ${quoted.join(' ')}`;

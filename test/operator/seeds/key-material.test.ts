@@ -146,7 +146,7 @@ describe.each([
   test('gives the key that it gave in 0.11.0, whatever is typed into it', async () => {
     const edits = fc.array(fc.tuple(fc.nat(63), fc.constantFrom(...'Olx/ \n0'.split(''))));
     const labels = fc.constantFrom('', 'prod\n', 'cafe ', '0x00');
-    const property = fc.asyncProperty(edits, labels, async (changes, label) => {
+    const property = fc.property(edits, labels, async (changes, label) => {
       const typed = HEX.split('');
       for (const [at, character] of changes) typed[at] = character;
       const digits = (label + typed.join('')).replaceAll(/\s/g, '');
@@ -162,7 +162,7 @@ describe.each([
     'gets no objection if it is random %s',
     async (encoding) => {
       const secrets = fc.noBias(fc.uint8Array({ minLength: 28, maxLength: 128, size: 'max' }));
-      const property = fc.asyncProperty(secrets, async (bytes) => {
+      const property = fc.property(secrets, async (bytes) => {
         const key = Buffer.from(bytes);
         expect(await load('HMAC_224', key.toString(encoding))).toEqual({ key });
       });

@@ -167,7 +167,7 @@ test.for(['cloudhsm', 'cloudhsm-fips'] as const)(
     using softHsm = new Runner(findModuleLibrary(), '1234', env);
     using cloudHsm = await openCloudHsm(target);
     const outcomes: string[][] = [];
-    for (const program of fc.sample(RANDOM_PROGRAMS, {
+    for (const program of await fc.sample(RANDOM_PROGRAMS, {
       seed: SEED,
       numRuns: PROGRAMS,
       unbiased: true,

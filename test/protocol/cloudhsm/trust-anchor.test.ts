@@ -359,7 +359,7 @@ describe('an input', () => {
       fc.string().map((text) => () => text),
     );
     await fc.assert(
-      fc.asyncProperty(texts, fc.boolean(), async (change, ofAnchor) => {
+      fc.property(texts, fc.boolean(), async (change, ofAnchor) => {
         const changes = ofAnchor ? { trustAnchor: change(root) } : { signedCert: change(signed) };
         try {
           expect(await claim(changes)).toEqual({ certificate: signed, trustAnchor: root });

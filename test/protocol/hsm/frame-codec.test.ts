@@ -82,9 +82,9 @@ describe('a stream of frames', () => {
     expect(readAll(many)).toHaveLength(1_000);
   });
 
-  test('can be read in chunks of any size', () => {
+  test('can be read in chunks of any size', async () => {
     const cuts = fc.array(fc.nat({ max: stream.length }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, (places) => {
         const sorted = [0, ...places.sort((a, b) => a - b), stream.length];
         const pieces = sorted.slice(1).map((end, at) => stream.subarray(sorted[at], end));
@@ -134,8 +134,8 @@ describe('a stream of frames', () => {
     }
   });
 
-  test('of random bytes causes no error other than HsmBadFrame', () => {
-    fc.assert(
+  test('of random bytes causes no error other than HsmBadFrame', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
           expect(Array.isArray(readAll(Buffer.from(bytes)))).toBe(true);

@@ -60,8 +60,8 @@ describe('kinds of attributes', () => {
 });
 
 describe('attributes with values', () => {
-  test('are decoded as encoded', () => {
-    fc.assert(
+  test('are decoded as encoded', async () => {
+    await fc.assert(
       fc.property(attributes(4), (list) => {
         const reader = new P11Reader(attributesWritten(list));
         expect(readAttributes(reader)).toEqual(list);
@@ -157,8 +157,8 @@ describe('bounds', () => {
 });
 
 describe('attributes to be filled', () => {
-  test.each(P11_VERSIONS)('are decoded as encoded in version %d', (version) => {
-    fc.assert(
+  test.each(P11_VERSIONS)('are decoded as encoded in version %d', async (version) => {
+    await fc.assert(
       fc.property(capacities(version), (list) => {
         const reader = new P11Reader(capacitiesWritten(list, version));
         expect(readAttributeBuffers(reader, version)).toEqual(list);

@@ -113,9 +113,9 @@ describe('bytes captured from stock clients and servers', () => {
 });
 
 describe.each(P11_VERSIONS)('in version %d', (version) => {
-  test('every request is decoded as encoded', () => {
+  test('every request is decoded as encoded', async () => {
     for (const call of P11_NAMES) {
-      fc.assert(
+      await fc.assert(
         fc.property(requestArgs(call, version), (args) => {
           const read = readRequest(requestBody(call, args, version), version);
           expect(read).toEqual({ call, id: callNamed(call).id, args, refusal: undefined });
@@ -125,11 +125,11 @@ describe.each(P11_VERSIONS)('in version %d', (version) => {
     }
   });
 
-  test('truncated requests are refused', () => {
+  test('truncated requests are refused', async () => {
     for (const call of P11_NAMES) {
       // this call's lists can be parsed in several ways, and some of those need fewer bytes
       if (call === 'C_GetAttributeValue' && version === 1) continue;
-      fc.assert(
+      await fc.assert(
         fc.property(requestArgs(call, version), (args) => {
           const body = requestBody(call, args, version);
           expect(refusesTruncations(body, (cut) => readRequest(cut, version))).toBe(true);
@@ -147,9 +147,9 @@ describe.each(P11_VERSIONS)('in version %d', (version) => {
 });
 
 describe('replies', () => {
-  test('are decoded as encoded', () => {
+  test('are decoded as encoded', async () => {
     for (const call of P11_NAMES) {
-      fc.assert(
+      await fc.assert(
         fc.property(replyValues(call), (values) => {
           expect(readReply(replyBody(call, values))).toEqual({ call, rv: CKR.OK, values });
         }),
@@ -158,11 +158,11 @@ describe('replies', () => {
     }
   });
 
-  test('are refused when truncated', () => {
+  test('are refused when truncated', async () => {
     for (const call of P11_NAMES) {
       // only the reply's length shows whether its second value is present
       if (call === 'C_DeriveKey2') continue;
-      fc.assert(
+      await fc.assert(
         fc.property(replyValues(call), (values) => {
           expect(refusesTruncations(replyBody(call, values), readReply)).toBe(true);
         }),

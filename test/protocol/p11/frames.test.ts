@@ -22,13 +22,13 @@ function head(code: number, options: number, body: number): Buffer {
 }
 
 describe('a stream', () => {
-  test('is split into the same frames, however it arrives', () => {
+  test('is split into the same frames, however it arrives', async () => {
     const given = fc.record({
       code: fc.integer({ min: 1, max: 0xffff_ffff }),
       options: fc.uint8Array({ maxLength: 9 }),
       body: fc.uint8Array({ maxLength: 200 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(given, { maxLength: 6 }),
         fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1 }),

@@ -29,8 +29,8 @@ const createReader = (hex: string): P11Reader =>
   new P11Reader(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
 
 describe('a mechanism', () => {
-  test.each(P11_VERSIONS)('is decoded as encoded in version %d', (version) => {
-    fc.assert(
+  test.each(P11_VERSIONS)('is decoded as encoded in version %d', async (version) => {
+    await fc.assert(
       fc.property(mechanisms(version), (mechanism) => {
         const reader = new P11Reader(written(mechanism, version));
         expect(readMechanism(reader, version)).toEqual(mechanism);
@@ -40,8 +40,8 @@ describe('a mechanism', () => {
     );
   });
 
-  test.each(P11_VERSIONS)('is refused when truncated in version %d', (version) => {
-    fc.assert(
+  test.each(P11_VERSIONS)('is refused when truncated in version %d', async (version) => {
+    await fc.assert(
       fc.property(mechanisms(version), (mechanism) => {
         const bytes = written(mechanism, version);
         for (let length = 0; length < bytes.length; length += 1) {

@@ -69,8 +69,8 @@ test('a signature must be the expected one', () => {
   expect(() => createReader('0000000275').expect('uz')).toThrow(P11WireError);
 });
 
-test('a frame has its code, options and body length, for any size', () => {
-  fc.assert(
+test('a frame has its code, options and body length, for any size', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 0xffff_ffff }),
       fc.uint8Array({ maxLength: 500 }),

@@ -66,7 +66,7 @@ export async function runModel<Model extends object, Real extends AsyncDisposabl
   histories: Histories<Model, Real>,
 ): Promise<void> {
   const generated = fc.limitShrink(generateCommands(histories), MAX_SHRINKS);
-  const property = fc.asyncProperty(generated, async (commands) => {
+  const property = fc.property(generated, async (commands) => {
     const started = await histories.start();
     await using real = started.real;
     await fc.asyncModelRun(() => started, commands);

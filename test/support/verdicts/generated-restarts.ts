@@ -29,7 +29,7 @@ const restarts = fc.record({
 });
 type Restarts = typeof restarts extends fc.Arbitrary<infer T> ? T : never;
 
-export const sampleRestarts = (count: number, seed: number): Restarts[] =>
+export const sampleRestarts = (count: number, seed: number): Promise<Restarts[]> =>
   fc.sample(restarts, { numRuns: count, seed, unbiased: true });
 
 /** @returns the command, which prints the settings and the keys of each start */

@@ -82,7 +82,7 @@ const scripts = fc.record({
 });
 export type Script = typeof scripts extends fc.Arbitrary<infer T> ? T : never;
 
-export const sampleScripts = (count: number, seed: number): Script[] =>
+export const sampleScripts = (count: number, seed: number): Promise<Script[]> =>
   fc.sample(scripts, { numRuns: count, seed, unbiased: true });
 
 export const KMS = `kms() {

@@ -48,11 +48,11 @@ test.each([
   ).toBe(expected);
 });
 
-test('a policy allows the names of both runs, and a constant name allows no other', () => {
+test('a policy allows the names of both runs, and a constant name allows no other', async () => {
   const unit = fc.constantFrom('a', '7', '/', '-', ':', '*', '?', '$', '${', '}', '${aws:userid}');
   const name = fc.string({ unit, minLength: 1, maxLength: 5 }).map((key) => `b/${key}`);
   const names = fc.array(name, { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(names, names, (first, second) => {
       const both = learn(objects(first), objects(second));
       const constant = learn(objects(first), objects(first));

@@ -7,8 +7,8 @@ import { SimulatedToken } from '../../support/verdicts/simulated-token.js';
 
 const COUNT = 2_000 * Number(process.env['FUZZ_SCALE'] ?? 1);
 
-test('the verdict on a server agrees with the requests that it answered at the end', () => {
-  const outcomes = sampleDrills(COUNT, fuzzSeed()).map(([design, name]) => {
+test('the verdict on a server agrees with the requests that it answered at the end', async () => {
+  const outcomes = (await sampleDrills(COUNT, fuzzSeed())).map(([design, name]) => {
     const normal = new SimulatedToken();
     serve(design, normal.call);
     const struck = new SimulatedToken({ name, nth: Math.ceil(design.requests / 4) });

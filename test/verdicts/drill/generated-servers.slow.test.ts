@@ -15,7 +15,7 @@ const SERVER = `${process.execPath} ${packageFile('test/support/verdicts/server.
 const TOOL = `pkcs11-tool --module ${findModuleLibrary()} --login --pin 1234`;
 const CREATE = `${TOOL} --keypairgen --key-type EC:prime256v1`;
 
-test.each(sample(sampleDrills(COUNT, fuzzSeed()), 8))(
+test.each(sample(await sampleDrills(COUNT, fuzzSeed()), 8))(
   '--must-recover agrees with the answers of server %#',
   async (design, failure) => {
     const folder = temporaryDirectory();

@@ -66,7 +66,7 @@ function writeScript({ steps, broken }: PlacedProgram, { isBroken }: { isBroken:
   return ['sh', '-ec', lines.join('\n')];
 }
 
-test.each(fc.sample(generatePrograms(3), { seed: SEED, numRuns: sampleSize(2, 20) }))(
+test.each(await fc.sample(generatePrograms(3), { seed: SEED, numRuns: sampleSize(2, 20) }))(
   'a program without handling of $failure at $broken.action fails only at that place',
   MANY_STEPS,
   async (program) => {

@@ -81,9 +81,9 @@ function drill(program: Program, plan: DrillPlan) {
   return { rows, ...coverage.report };
 }
 
-function check(assertion: (program: PlacedProgram) => void): void {
+async function check(assertion: (program: PlacedProgram) => void): Promise<void> {
   const options = { seed: SEED, numRuns: sampleSize(60, 2_000) };
-  fc.assert(fc.property(generatePrograms(10), assertion), options);
+  await fc.assert(fc.property(generatePrograms(10), assertion), options);
 }
 
 describe('a program that lacks the handling of one failure at one place', () => {
@@ -93,15 +93,15 @@ describe('a program that lacks the handling of one failure at one place', () => 
         failure === program.failure && hit.some((step) => isSameSite(step, program.broken)),
     );
 
-  test('gets that failure there in a plain drill, which needs one run for each failure', () => {
-    check((program) => {
+  test('gets that failure there in a plain drill, which needs one run for each failure', async () => {
+    await check((program) => {
       const { rows, untried } = drill(program, { only: [program.failure] });
       expect([untried, rows.length, findFailedRows(program, rows)]).toEqual([[], 1, rows]);
     });
   });
 
-  test('fails exactly one row of --exhaustive, which --place repeats', () => {
-    check((program) => {
+  test('fails exactly one row of --exhaustive, which --place repeats', async () => {
+    await check((program) => {
       const { rows, untried, places } = drill(program, { exhaustive: true });
       expect([untried, places.tried]).toEqual([[], rows.length]);
       const failed = findFailedRows(program, rows);

@@ -35,7 +35,7 @@ function probeServer(options: string, design: object = {}, probe = '%') {
 }
 
 /** The truth comes from a long run of the same design on a simulated token. */
-const SERVERS = sampleDrills(COUNT, fuzzSeed()).flatMap(([given, name]) => {
+const SERVERS = (await sampleDrills(COUNT, fuzzSeed())).flatMap(([given, name]) => {
   const design = { ...given, threads: 1, health: given.health.replace('probe', 'none') };
   const token = new SimulatedToken({ name, nth: 50 });
   const truth = findTruth(serve({ ...design, requests: 3_000 }, token.call));

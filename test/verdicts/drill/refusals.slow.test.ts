@@ -95,7 +95,10 @@ const RULES: [string, string, Twin, Twin][] = [
   ],
 ];
 
-const sizes = fc.sample(fc.integer({ min: 1, max: 9 }), { seed: SEED, numRuns: RULES.length });
+const sizes = await fc.sample(fc.integer({ min: 1, max: 9 }), {
+  seed: SEED,
+  numRuns: RULES.length,
+});
 
 test.each(RULES.map((rule, at) => [...rule, sizes[at]!] as const))(
   'a job fails if %s, and its twin passes',

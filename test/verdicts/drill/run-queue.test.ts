@@ -33,13 +33,13 @@ function drill({ broken, stops, patience }: Program) {
   return { runs, failed: [...broken.keys()].map((place) => results.get(place)) };
 }
 
-test('exactly the broken places fail, in fewer than two runs for each place', () => {
+test('exactly the broken places fail, in fewer than two runs for each place', async () => {
   const programs = fc.record({
     broken: fc.array(fc.boolean(), { minLength: 1, maxLength: 40 }),
     stops: fc.boolean(),
     patience: fc.constantFrom(1, 3, Infinity),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(programs, (program) => {
       const { runs, failed } = drill(program);
       expect(failed).toEqual(program.broken);

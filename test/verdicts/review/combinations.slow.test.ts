@@ -84,7 +84,7 @@ const COMBINATIONS = [
   withStore('restored, with the original emptied', 'a missed user', 'a missed trust anchor'),
   withHistory('restored twice, with both originals deleted'),
   withHistory('restored, with a KMS key from before the store was moved by hand'),
-  ...fc.sample(fc.noBias(RANDOM), { seed: fuzzSeed(110), numRuns: sampleSize(1, 100) }),
+  ...(await fc.sample(fc.noBias(RANDOM), { seed: fuzzSeed(110), numRuns: sampleSize(1, 100) })),
 ];
 
 async function makeMistakes(cluster: UsedCluster, names: readonly string[]): Promise<string[]> {

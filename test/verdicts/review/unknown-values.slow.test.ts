@@ -94,7 +94,7 @@ test.each(MISTAKES)('damaging one item never makes a review pass with %j', async
   const isOfMistake = ([path]: [string, unknown]): boolean =>
     Object.keys(mistake).some((own) => own.startsWith(path) || path.startsWith(own));
   for (const damage of damages.filter(isOfMistake)) await expectFailure(damage);
-  const property = fc.asyncProperty(fc.constantFrom(...damages), expectFailure);
+  const property = fc.property(fc.constantFrom(...damages), expectFailure);
   await fc.assert(property, { seed: fuzzSeed(110), numRuns: sampleSize(15, 2_000) });
 });
 

@@ -57,7 +57,7 @@ async function compare(script: object, comparison: Comparison) {
 }
 
 const JUDGES = ['check', 'run', 'permissions'] as const;
-const RESTARTS = sampleRestarts(COUNT, fuzzSeed()).map((script, at) => ({
+const RESTARTS = (await sampleRestarts(COUNT, fuzzSeed())).map((script, at) => ({
   ...script,
   judge: JUDGES[at % JUDGES.length],
 }));
@@ -75,7 +75,7 @@ test.each(sample(RESTARTS, 2))(
   300_000,
 );
 
-test.each(sample(sampleScripts(COUNT, fuzzSeed()), 4))(
+test.each(sample(await sampleScripts(COUNT, fuzzSeed()), 4))(
   'script %# passes its $judge only without a violation',
   async (script) => {
     const folder = temporaryDirectory();

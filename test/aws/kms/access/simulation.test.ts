@@ -201,7 +201,7 @@ test('an explanation and the request have the same decision for any condition', 
   await using at = await KmsFixture.open(undefined, undefined, { identities });
   const outcomes = { allowed: 0, denied: 0 };
   await fc.assert(
-    fc.asyncProperty(cases, async ({ action, caller, key, isGrantee, ...own }) => {
+    fc.property(cases, async ({ action, caller, key, isGrantee, ...own }) => {
       // an alias is looked up in the caller's account
       fc.pre(EXAMPLES[action]?.on !== 'alias' || caller.principal.account === ACCOUNT);
       known = { policies: [], tags: new Map() };

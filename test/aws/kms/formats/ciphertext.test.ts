@@ -164,8 +164,8 @@ describe('parseCiphertext', () => {
     expect(parseCiphertext(formatCiphertext(header, sealed(6144 - 161)))).toBeUndefined();
   });
 
-  test('never throws on arbitrary bytes', () => {
-    fc.assert(
+  test('never throws on arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (blob) => {
         expect(parseCiphertext(blob)).toBeUndefined();
       }),
@@ -179,8 +179,8 @@ const context = fc.array(
 );
 
 describe('encodeContext', () => {
-  test('does not depend on the order in which pairs are given', () => {
-    fc.assert(
+  test('does not depend on the order in which pairs are given', async () => {
+    await fc.assert(
       fc.property(context, (pairs) => {
         const map = new Map(pairs);
         const reversed = new Map([...map].reverse());
@@ -189,8 +189,8 @@ describe('encodeContext', () => {
     );
   });
 
-  test('is injective: it can be read back', () => {
-    fc.assert(
+  test('is injective: it can be read back', async () => {
+    await fc.assert(
       fc.property(context, (pairs) => {
         const map = new Map(pairs);
         const encoded = Buffer.from(encodeContext(map));

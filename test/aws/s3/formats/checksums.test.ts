@@ -18,7 +18,7 @@ test.each(CHECKS)('%s has its check value, also from a reused instance', async (
 
 test.each(CHECKS)('the %s of parts combine into that of the whole', async (name) => {
   const parts = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 4 });
-  const property = fc.asyncProperty(parts, async (all) => {
+  const property = fc.property(parts, async (all) => {
     const crcs = await Promise.all(
       all.map(async (part) => ({ size: part.length, crc: await computeChecksum(name, part) })),
     );

@@ -73,7 +73,7 @@ test('versions and listings behave like lists in memory', async () => {
     delimiter: fc.constantFrom('', '/', 'a/'),
     limit: fc.integer({ min: 1, max: 4 }),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { maxLength: 60, size: 'max' }),
     query,
     async (steps, { ...wanted }) => {
