@@ -19,7 +19,7 @@ let other: string;
 let env: NodeJS.ProcessEnv;
 
 async function startEni(): Promise<string> {
-  const key = String(CLUSTER.key.export({ type: 'pkcs8', format: 'pem' }));
+  const key = CLUSTER.key.export({ type: 'pkcs8', format: 'pem' });
   const services = { endpoints: () => [url] };
   const { address } = await InProcessEni.start(services, { cert: CLUSTER.pem, key });
   const url = `wss://${address.host}:${address.port}/v1/us-east-1`;

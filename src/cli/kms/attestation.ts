@@ -53,7 +53,7 @@ async function certify(name: string, issuer?: Issuer): Promise<{ pem: string; ke
 /** Creates a root and returns its certificate and private key in PEM. */
 export async function makeRoot(): Promise<string> {
   const { pem, key } = await certify('keyspan.nitro-enclaves');
-  return pem + key.export({ format: 'pem', type: 'pkcs8' }).toString();
+  return pem + key.export({ format: 'pem', type: 'pkcs8' });
 }
 
 /** Whether a root has the key identifier that we would name. A user's own root may not. */

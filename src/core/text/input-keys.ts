@@ -140,8 +140,7 @@ const formatCertificates = (certificates: readonly X509Certificate[]): string =>
 export const readCertificatesPem = (input: KeyInput): string =>
   formatCertificates(readCertificates(input));
 
-const formatPrivateKey = (key: KeyObject): string =>
-  key.export({ format: 'pem', type: 'pkcs8' }).toString();
+const formatPrivateKey = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' });
 
 /** `readPrivateKey`, as PKCS #8 in PEM. */
 export const readPrivateKeyPem = (input: KeyInput): string =>
@@ -149,9 +148,7 @@ export const readPrivateKeyPem = (input: KeyInput): string =>
 
 /** `readPublicKey`, as SubjectPublicKeyInfo in PEM. */
 export const readPublicKeyPem = (...args: Parameters<typeof readPublicKey>): string =>
-  readPublicKey(...args)
-    .export({ format: 'pem', type: 'spki' })
-    .toString();
+  readPublicKey(...args).export({ format: 'pem', type: 'spki' });
 
 /**
  * A certificate chain and its private key as TLS takes them: PEM, the key's certificate first.

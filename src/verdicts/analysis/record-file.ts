@@ -184,7 +184,7 @@ export function readRecordFile(path: string): SavedRecord {
     return refuse('is incomplete. Its disk may have been full');
   const permissions = joinPermissions(entries.flatMap((one) => one.permissions ?? []));
   // a kind that only the files of 0.16 and earlier have
-  const gaps = record.gaps.filter(({ kind }) => String(kind) !== 'early-fields');
+  const gaps = record.gaps.filter(({ kind }) => (kind as string) !== 'early-fields');
   const { beganAtMs = 0 } = entries[0];
   return { record: { ...record, gaps }, permissions, beganAtMs, changedAtMs };
 }

@@ -80,7 +80,7 @@ test.for([
   expect(Policies.map(({ PolicyName }) => PolicyName)).toEqual(expected);
 });
 
-test.for([
+test.for<[string, object]>([
   ['Policy', { PolicyName: 'p', PolicyArn: `arn:aws:iam::${ACCOUNT}:policy/p` }],
   ['InstanceProfile', { InstanceProfileName: 'p' }],
 ])('the tags of a %s keep their case', async ([kind, named]) => {

@@ -55,7 +55,7 @@ test('takes a key in DER, and a root whose key comes first', async () => {
   writeFileSync(der, publicKey.export({ format: 'der', type: 'pkcs1' }));
   const certificate = new X509Certificate(readFileSync(root));
   const sec1 = createPrivateKey(readFileSync(root)).export({ format: 'pem', type: 'sec1' });
-  writeFileSync(reversed, sec1.toString() + certificate.toString());
+  writeFileSync(reversed, sec1 + certificate.toString());
   await makeAttestation({ ...common, publicKey: der, root: reversed });
   const { document } = verifyAttestation(readFileSync(output), [certificate], Date.now());
   const spki = publicKey.export({ format: 'der', type: 'spki' });
@@ -74,7 +74,7 @@ test.each(['hash', 'none', '0102030405'])(
     ];
     const pem = openssl.run(...request, ...extensions.flatMap((one) => ['-addext', one]));
     const ownKey = createPrivateKey(readFileSync(root)).export({ format: 'pem', type: 'pkcs8' });
-    await makeAttestation({ ...common, root: openssl.file(pem.toString() + ownKey.toString()) });
+    await makeAttestation({ ...common, root: openssl.file(pem.toString() + ownKey) });
     const roots = [new X509Certificate(pem)];
     const { document } = verifyAttestation(readFileSync(output), roots, Date.now());
     const signer = openssl.file(encodePem('CERTIFICATE', document.certificate));

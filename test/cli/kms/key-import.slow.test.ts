@@ -30,7 +30,7 @@ function file(content: string | Uint8Array, name = 'material'): string {
 
 const listKeys = (): Promise<KeySummary[]> => json('key list');
 const ec = (namedCurve: string): KeyObject => generateKeyPairSync('ec', { namedCurve }).privateKey;
-const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' }).toString();
+const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' });
 /** Flips a bit of the private scalar. */
 function damage(key: KeyObject): Buffer {
   const der = key.export({ format: 'der', type: 'sec1' });

@@ -37,7 +37,7 @@ beforeEach(async () => {
   };
   const { address } = await InProcessEni.start(services, {
     cert: CLUSTER.pem,
-    key: String(CLUSTER.key.export({ type: 'pkcs8', format: 'pem' })),
+    key: CLUSTER.key.export({ type: 'pkcs8', format: 'pem' }),
   });
   const endpoints = [`wss://${address.host}:${address.port}/v1/us-east-1`];
   const { cert: certificate, key: privateKey } = certify({ principal: ROOT.principal.arn });

@@ -237,8 +237,8 @@ describe('a reference file for a private key', () => {
   const spki = { type: 'spki', format: 'pem' } as const;
   const generatePublicPem = (kind: string): string =>
     kind === 'rsa'
-      ? rsaPair().publicKey.export(spki).toString()
-      : generateKeyPairSync('ec', { namedCurve: kind }).publicKey.export(spki).toString();
+      ? rsaPair().publicKey.export(spki)
+      : generateKeyPairSync('ec', { namedCurve: kind }).publicKey.export(spki);
 
   test.each(['rsa', 'secp224r1', 'prime256v1', 'secp384r1', 'secp256k1', 'secp521r1'])(
     'parses as the %s key that it refers to, but cannot be used as that key',
@@ -264,7 +264,7 @@ describe('a reference file for a private key', () => {
   const long = Buffer.from('data');
 
   test('uses a format that only CloudHSM reads if the key is Ed25519', () => {
-    const publicPem = generateKeyPairSync('ed25519').publicKey.export(spki).toString();
+    const publicPem = generateKeyPairSync('ed25519').publicKey.export(spki);
     const key = { reference, kind: 'ed25519', publicPem };
     expect(referencePem(key, 'reference-pem')).toBeUndefined();
     const pem = referencePem(key, 'cloudhsm-reference-pem') ?? '';

@@ -70,7 +70,7 @@ describe('over the WebSocket', () => {
     );
     const { data } = await session.wrapKey({ payload, wrapping, mechanism });
     const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-    const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
+    const pem = publicKey.export({ type: 'spki', format: 'pem' });
     const before = await session.find();
     const common = { key, sessionKey: true };
     const [generated, pairs, unwrapped] = await Promise.all([

@@ -67,10 +67,7 @@ const allActive = (): Promise<true> =>
 
 test('every machine accepts an attestation document that was made on one', async () => {
   const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
-  const file = writeFile(
-    'enclave.pub',
-    publicKey.export({ format: 'pem', type: 'spki' }) as string,
-  );
+  const file = writeFile('enclave.pub', publicKey.export({ format: 'pem', type: 'spki' }));
   const { stdout: AttestationDocument } = await follower.run('attest', '--public-key', file);
   const Recipient = { AttestationDocument, KeyEncryptionAlgorithm: 'RSAES_OAEP_SHA_256' } as const;
   for (const on of machines.all) {

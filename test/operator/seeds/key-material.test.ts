@@ -17,7 +17,7 @@ const KEYS: readonly (readonly [PairSpec, KeyObject])[] = [
   ['ECC_SECG_P256K1', ec('secp256k1')],
   ['ECC_NIST_EDWARDS25519', generateKeyPairSync('ed25519').privateKey],
 ];
-const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' }).toString();
+const pem = (key: KeyObject): string => key.export({ format: 'pem', type: 'pkcs8' });
 const der = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'pkcs8' });
 
 const refusal = (spec: VaultKeySpec, value: unknown): string => {

@@ -47,7 +47,7 @@ function seeded(keySpec: string, keyUsage: string, key: KeyObject | Buffer): obj
   const id = `00000000-0000-4000-8000-${String(number).padStart(12, '0')}`;
   const material = Buffer.isBuffer(key)
     ? key.toString('base64')
-    : key.export({ format: 'pem', type: 'pkcs8' }).toString();
+    : key.export({ format: 'pem', type: 'pkcs8' });
   return { id, keySpec, keyUsage, material, aliases: [`alias/${keySpec}/${keyUsage}`] };
 }
 const KEYS = [

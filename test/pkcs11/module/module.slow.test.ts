@@ -1,5 +1,5 @@
 // @module-tag valgrind
-import { createHash, createPublicKey, verify, type JsonWebKey } from 'node:crypto';
+import { createHash, createPublicKey, verify } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -84,7 +84,7 @@ describe('an application', () => {
     const [n, e] = module
       .C_GetAttributeValue(session, publicKey, read)
       .map(({ value }) => value.toString('base64url'));
-    const key = createPublicKey({ key: { kty: 'RSA', n, e } as JsonWebKey, format: 'jwk' });
+    const key = createPublicKey({ key: { kty: 'RSA', n, e }, format: 'jwk' });
     const data = Buffer.from('an order of ten');
     const mechanism = { mechanism: CKM.SHA256_RSA_PKCS };
     // the second and third time, the key and the mechanism are known

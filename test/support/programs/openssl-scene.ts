@@ -87,7 +87,7 @@ export class OpenSslScene implements AsyncDisposable {
   }
 
   publicPem(key: string): string {
-    return createPublicKey(this.read(key)).export({ type: 'spki', format: 'pem' }).toString();
+    return createPublicKey(this.read(key)).export({ type: 'spki', format: 'pem' });
   }
 
   expectSignature(how: string, key: string, options = ''): void {

@@ -57,11 +57,12 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
       program: 'runner',
       programName: 'runner',
     };
-    const { injection, observe } = run.begin(call);
+    const step = run.begin(call);
+    const { injection } = step;
     if (injection) call.fault = injection.origin;
     const code = injection?.action.code ?? error;
     const failure = Object.assign(new Error(code), { code });
-    const answer = observe(() => (code ? Promise.reject(failure) : undefined));
+    const answer = step.observe(() => (code ? Promise.reject(failure) : undefined));
     await (RETRIED.has(code) ? answer.catch(() => send(action, key, error)) : answer);
   };
   const scene = { send, state: {} };

@@ -93,7 +93,7 @@ export function imitate({ cert }: NonNullable<Identity>): Identity {
       extensions: [],
       ...validity,
     }),
-    key: key.export({ format: 'pem', type: 'pkcs8' }).toString(),
+    key: key.export({ format: 'pem', type: 'pkcs8' }),
   };
 }
 

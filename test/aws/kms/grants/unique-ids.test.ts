@@ -32,7 +32,7 @@ async function openScene() {
     terms,
     grant: async (name: string) => (await at.call('CreateGrant', terms(name), ROOT)).GrantId,
     /** @returns the role's unique id */
-    async createRole(): Promise<string> {
+    createRole: async (): Promise<string> => {
       const role = {
         RoleName: 'worker',
         Path: '/team/',

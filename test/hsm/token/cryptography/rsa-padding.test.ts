@@ -11,8 +11,8 @@ import {
 const oaep = { hash: 'sha256', mgf: 'sha1' } as const;
 const invalid = expect.objectContaining({ code: 'HsmDataInvalid' });
 
-test('padding is removed from any message', () => {
-  assert(
+test('padding is removed from any message', async () => {
+  await assert(
     property(uint8Array({ maxLength: 190 }), (message) => {
       expect(Buffer.from(message).equals(unpadOaep(padOaep(message, 256, oaep), oaep))).toBe(true);
       expect(Buffer.from(message).equals(unpadPkcs1(padPkcs1(message, 256)))).toBe(true);
