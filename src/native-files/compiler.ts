@@ -48,10 +48,12 @@ const FIRST_ERROR = /\b(?:error: |undefined \w+|multiple definition|cannot find 
 
 const IS_MACOS = process.platform === 'darwin';
 const LIBRARY = ['-O2', '-fPIC', '-shared', '-pthread', '-fvisibility=hidden'];
-const C_FLAGS = ['-std=c11', '-Wall', '-Wextra', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong'];
+/** C23, by the name that GCC knew before version 14. Releases are built on old systems. */
+const C_FLAGS = ['-std=c2x', '-Wall', '-Wextra', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong'];
 /** Without -Bsymbolic, a module would call the `C_` functions of one that was loaded before it. */
 const C_LINKER_FLAGS = IS_MACOS ? [] : ['-Wl,-z,relro,-z,now,-z,noexecstack,-z,defs,-Bsymbolic'];
-const ADDON_FLAGS = ['-std=c++17', '-fno-rtti', '-fno-exceptions'];
+/** C++23, by the name that older versions of clang know too. */
+const ADDON_FLAGS = ['-std=c++2b', '-fno-rtti', '-fno-exceptions'];
 /** Node-API's functions come from the process that loads the addon. */
 const ADDON_LINKER_FLAGS = IS_MACOS ? ['-undefined', 'dynamic_lookup'] : ['-ldl'];
 

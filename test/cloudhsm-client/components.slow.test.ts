@@ -220,7 +220,7 @@ test("a program that uses AWS's names compiles against the header, and derives k
     packageFile('node_modules/pkcs11js/includes/pkcs11'),
   ];
   const source = packageFile('test/cloudhsm-client/vendor-names.c');
-  const flags = ['-std=c99', '-Wall', ...WERROR, ...folders.map((one) => `-I${one}`)];
+  const flags = ['-std=c2x', '-Wall', ...WERROR, ...folders.map((one) => `-I${one}`)];
   execFileSync('cc', [...flags, source, '-ldl', '-o', program]);
   const ended = spawnSync(program, [client.layout.path(LIBRARY), client.pin], { encoding: 'utf8' });
   expect(ended).toMatchObject({ status: 0, stderr: '' });

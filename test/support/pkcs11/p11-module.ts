@@ -22,7 +22,7 @@ import { buildArtifact } from '../../../src/native-files/build.js';
 import { packageFile } from '../../../src/core/package-file.js';
 
 /** The newest GCC that is known to have no warnings about the sources. */
-const KNOWN_GCC = 14;
+const KNOWN_GCC = 16;
 
 /** Makes warnings errors, unless the compiler may have new ones. */
 export const WERROR: readonly string[] =
@@ -35,7 +35,7 @@ const sanitize = (sanitizer = 'address'): string[] => [
   `-fsanitize=${sanitizer},undefined`,
   '-fno-sanitize-recover=all',
 ];
-const STRICT = ['-std=c11', '-Wall', '-Wextra', ...WERROR, '-pthread'];
+const STRICT = ['-std=c2x', '-Wall', '-Wextra', ...WERROR, '-pthread'];
 
 /** A program's exit code and output. */
 export interface Ended {

@@ -2,17 +2,25 @@
 // then fails on every machine, and not only on a new one.
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, symlinkSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 import { installOnce } from '../programs/installed-programs.js';
+import { listMachineFolders } from '../programs/machine-path.js';
 
-/** The system's programs come first, because a version manager's shims need the whole PATH. */
+const TOOLCHAINS = new Set(
+  'cc gcc c++ g++ java javac javadoc javap jar jarsigner keytool mvn'.split(' '),
+);
+
+/**
+ * Compilers and Java's tools are the machine's defaults. Other programs are the system's if it has
+ * them, because they go with its libraries and Python modules.
+ */
 function locate(name: string): string | undefined {
   if (name === 'aws') return inject('awsCli');
   const folders = [
     ...(['node', 'npm', 'npx'].includes(name) ? [dirname(process.execPath)] : []),
-    ...(process.platform === 'linux' ? ['/usr/bin'] : []),
-    ...inject('machinePath').split(delimiter),
+    ...(process.platform === 'linux' && !TOOLCHAINS.has(name) ? ['/usr/bin'] : []),
+    ...listMachineFolders(),
     '/usr/sbin',
     '/sbin',
   ];

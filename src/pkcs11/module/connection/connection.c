@@ -1,4 +1,4 @@
-/* with -std=c11, musl hides clock_gettime otherwise */
+/* with -std=c2x, musl hides clock_gettime otherwise */
 #define _GNU_SOURCE
 #include "connection.h"
 #include <errno.h>
