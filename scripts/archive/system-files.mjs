@@ -35,6 +35,13 @@ export function listLibraries(file, folder = '') {
     .filter(({ name }) => !EVERY_SYSTEM_HAS.test(name));
 }
 
+/** The distribution's own copy of a library, which is beside glibc, if it has one. */
+export function findBesideGlibc(name) {
+  const [, glibc] = /libc\.so\.6 => (\S+)/.exec(run('ldd', [process.execPath]));
+  const path = join(dirname(glibc), name);
+  return existsSync(path) ? path : undefined;
+}
+
 const readAll = (paths) => paths.map((path) => readFileSync(path, 'utf8')).join('\n');
 
 /** Debian's copyright files refer to the texts of common licences. */
