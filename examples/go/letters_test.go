@@ -44,8 +44,7 @@ func TestOnlyTheRecipientReadsALetter(t *testing.T) {
 	check(t, err)
 
 	_, err = letters.Decrypt(t.Context(), "mallory", letter)
-	var invalid *types.InvalidCiphertextException
-	if !errors.As(err, &invalid) {
+	if _, ok := errors.AsType[*types.InvalidCiphertextException](err); !ok {
 		t.Errorf("got %v, want InvalidCiphertextException", err)
 	}
 }

@@ -5,6 +5,7 @@ package keyspan
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -16,10 +17,7 @@ func isChosen(name string) bool {
 	if err != nil || json.Unmarshal(content, &chosen) != nil {
 		return true
 	}
-	for _, test := range chosen.Tests {
-		if test == name || strings.HasPrefix(test, name+"/") || strings.HasPrefix(name, test+"/") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(chosen.Tests, func(test string) bool {
+		return test == name || strings.HasPrefix(test, name+"/") || strings.HasPrefix(name, test+"/")
+	})
 }

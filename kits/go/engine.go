@@ -4,6 +4,7 @@ package keyspan
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -67,10 +68,7 @@ func findEngine(options []string) (*engine, error) {
 
 func (e *engine) start(options []string) error {
 	e.timeout = readTimeout()
-	name := os.Getenv("KEYSPAN_COMMAND")
-	if name == "" {
-		name = "keyspan"
-	}
+	name := cmp.Or(os.Getenv("KEYSPAN_COMMAND"), "keyspan")
 	// the packages of one `go test` have the same parent
 	run := strconv.Itoa(os.Getppid())
 	command := exec.Command(name, append([]string{"kit", "--protocol", "1", "--share", run}, options...)...)

@@ -1,3 +1,3 @@
 module keyspan.test/keyspan
 
-go 1.19
+go 1.27

@@ -50,8 +50,8 @@ func call(client *cloudhsmv2.Client, action, text string) any {
 	if err == nil {
 		return results[0].Interface()
 	}
-	var failure smithy.APIError
-	if !errors.As(err, &failure) {
+	failure, ok := errors.AsType[smithy.APIError](err)
+	if !ok {
 		log.Fatal(err)
 	}
 	kind := fmt.Sprintf("%T", failure)

@@ -85,13 +85,12 @@ func TestAnObjectNeedsItsKeyStore(t *testing.T) {
 	check(t, err)
 	waitFor(t, keys, store, "DISCONNECTED")
 	_, err = keys.Encrypt(ctx, &kms.EncryptInput{KeyId: arn, Plaintext: body})
-	var invalid *types.KMSInvalidStateException
-	if !errors.As(err, &invalid) {
+	if _, ok := errors.AsType[*types.KMSInvalidStateException](err); !ok {
 		t.Errorf("Encrypt: got %v, want KMSInvalidStateException", err)
 	}
 	_, err = objects.GetObject(ctx, place)
-	var refusal smithy.APIError
-	if !errors.As(err, &refusal) || refusal.ErrorCode() != "KMS.KMSInvalidStateException" {
+	refusal, ok := errors.AsType[smithy.APIError](err)
+	if !ok || refusal.ErrorCode() != "KMS.KMSInvalidStateException" {
 		t.Errorf("GetObject: got %v, want KMS.KMSInvalidStateException", err)
 	}
 }

@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { delimiter, join } from 'node:path';
-import { inject } from 'vitest';
+import { join } from 'node:path';
 import { condaPackages } from './installed-programs.js';
+import { listMachineFolders } from './machine-path.js';
 
-/** AWS's SDK needs Go 1.25, which is newer than Debian 12's and Ubuntu 24.04's. */
-const MINOR_MIN = 25;
+/** As in kits/go/go.mod. */
+const MINOR_MIN = 27;
 
 /**
  * A value for GOFLAGS that turns off optimization and debugging information, because compiling
@@ -17,9 +17,8 @@ function isNewEnough(program: string): boolean {
   return Number(/ go1\.(\d+)/.exec(stdout)?.[1]) >= MINOR_MIN;
 }
 
-/** The path of a `go` that can build AWS's SDK: the machine's own, or else conda-forge's. */
+/** The path of a `go` that can build the kit: the machine's own, or else conda-forge's. */
 export const goProgram = (): string =>
-  inject('machinePath')
-    .split(delimiter)
+  listMachineFolders()
     .map((folder) => join(folder, 'go'))
-    .find(isNewEnough) ?? join(condaPackages('go-nocgo'), 'bin', 'go');
+    .find(isNewEnough) ?? join(condaPackages(`go-nocgo=1.${MINOR_MIN}`), 'bin', 'go');

@@ -1,6 +1,6 @@
 module puppet
 
-go 1.19
+go 1.27
 
 require keyspan.test/keyspan v0.0.0
 
