@@ -5,6 +5,8 @@
 
 NODE_MAJOR=20
 NODE_MINOR=19
+JAVA_MAJOR=25
+JDK_DOWNLOADS=https://adoptium.net/temurin/releases
 APT_WAIT_MINUTES=5
 APT_RETRY_SECONDS=3
 
@@ -76,7 +78,7 @@ package_of() {
     *:ssh) printf openssh-clients ;;
     *:sshd) printf openssh-server ;;
     apt-get:jdk) printf default-jdk-headless ;;
-    apk:jdk) printf openjdk17-jdk ;;
+    apk:jdk) printf openjdk25-jdk ;;
     brew:jdk) printf openjdk ;;
     *:jdk) printf java-devel ;;
     dnf:aws) printf awscli2 ;;
@@ -155,6 +157,15 @@ have_header() {
 have_jdk() {
   have java && have javac && have keytool &&
     { [[ $(uname -s) != Darwin ]] || javac -version >/dev/null 2>&1; }
+}
+
+# The Java kit and the tests need a newer JDK than some systems have a package for.
+check_jdk() {
+  local version
+  have_jdk || die "JDK $JAVA_MAJOR or newer is missing: $JDK_DOWNLOADS"
+  version=$(javac -version 2>&1 | sed -n 's/^javac //p')
+  ((${version%%[!0-9]*} + 0 >= JAVA_MAJOR)) ||
+    die "JDK $version is too old. Put JDK $JAVA_MAJOR or newer first on the PATH: $JDK_DOWNLOADS"
 }
 
 missing_tools() {

@@ -29,6 +29,8 @@ jobs:
         with: { cache: npm }
       - run: chown root:root . "$HOME"
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: 25 }
       # a repeated run keeps its number, and so its seed
       - if: github.event_name == 'schedule'
         name: Choose a new seed
@@ -44,7 +46,7 @@ jobs:
       - uses: actions/setup-node@v7
         with: { node-version: 24, check-latest: true }
       - uses: actions/setup-java@v5
-        with: { distribution: temurin, java-version: 17 }
+        with: { distribution: temurin, java-version: 25 }
       # the steps of release.yml, so that the libraries come from the same system
       - run: scripts/release native "$RUNNER_TEMP/native" glibc
       - run: scripts/release pack "$RUNNER_TEMP/native" "$RUNNER_TEMP/release"

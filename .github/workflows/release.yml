@@ -36,6 +36,8 @@ jobs:
         with: { fetch-depth: 0 }
       - run: chown root:root . "$HOME"
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: 25 }
       - run: ./scripts/test ${{ matrix.option }}
 
   native:
@@ -76,7 +78,7 @@ jobs:
       - uses: actions/setup-node@v7
         with: { node-version: 24 }
       - uses: actions/setup-java@v5
-        with: { distribution: temurin, java-version: 17 }
+        with: { distribution: temurin, java-version: 25 }
       - uses: actions/download-artifact@v8
         with:
           pattern: native-*
@@ -131,7 +133,7 @@ jobs:
       - uses: actions/setup-node@v7
         with: { node-version: 24 }
       - uses: actions/setup-java@v5
-        with: { distribution: temurin, java-version: 17 }
+        with: { distribution: temurin, java-version: 25 }
       - uses: actions/download-artifact@v8
         with:
           pattern: release-archive-*

@@ -12,7 +12,7 @@ import { formatPom, GROUP, KIT_POM } from './pom.mjs';
 const VERSION = readVersion();
 const SOURCES = packageFile('kits/java/src/main/java');
 const RESOURCES = packageFile('kits/java/src/main/resources');
-const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies';
+const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies';
 
 const listJavaFiles = (folder) =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
@@ -39,7 +39,7 @@ function compileExtension(folder) {
   run('mvn', ['--quiet', '--batch-mode', '-f', KIT_POM, COPY_JARS, `-DoutputDirectory=${junit}`]);
   const options = [
     '--release',
-    '17',
+    '25',
     '-g',
     '-parameters',
     `@${packageFile('scripts/build/java-warnings.txt')}`,
@@ -86,7 +86,7 @@ export function buildRepository({ file, root, platform }, { jars, components }, 
   run('jar', ['-c0f', runtime, '-C', content, '.']);
   addArtifact(repository, {
     artifact: 'keyspan-junit',
-    description: 'Runs JUnit 5 tests with Keyspan',
+    description: 'Runs JUnit tests with Keyspan',
     jars: jars.extension,
   });
   addArtifact(repository, {

@@ -19,7 +19,7 @@ import { INSTALL_TIMEOUT_MS, installOnce } from '../support/programs/installed-p
 import { QUICK_START } from '../support/programs/java-scene.js';
 
 const SOURCES = packageFile('test/clients/cloudhsm-sdks');
-const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies';
+const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies';
 
 /** Runs the commands once for each version of the files. */
 function build(files: readonly string[], commands: (folder: string) => string[][]): string {

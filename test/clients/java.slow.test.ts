@@ -130,8 +130,6 @@ public class Try {
   }
 }`;
 
-const readJavaVersion = (): number => Number(/\d+/.exec(folder.run('java --version'))?.[0]);
-
 /**
  * Whether the table says that Java can use this mechanism. The module must support what Java
  * requests, unless Java has a workaround of its own.
@@ -144,7 +142,6 @@ function isPromised(row: string, module: 'ours' | 'stock'): boolean {
   const cells = line.split('|').map((cell) => cell.trim());
   const [, , old = '', wide = '', , java = ''] = cells;
   if (java === '' || java.startsWith('no')) return false;
-  if (module === 'stock' && java.includes('use Java 21') && readJavaVersion() < 21) return false;
   const stock = clientVersion()?.isWide ? wide : old;
   const carried = module === 'ours' ? 'yes' : stock;
   return java.includes('hashes itself') || carried.startsWith('yes');

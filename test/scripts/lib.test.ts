@@ -54,6 +54,21 @@ function install(offered: readonly string[], programs: Record<string, string> = 
   return { installed, skipped };
 }
 
+test.for([
+  ['17.0.12', 1],
+  ['1.8.0_422', 1],
+  ['25', 0],
+  ['26-ea', 0],
+] as const)('check_jdk with JDK %s exits with %i', ([version, code]) => {
+  const script = `set -euo pipefail; source "$0"; have_jdk() { true; }
+    javac() { echo 'Picked up JAVA_TOOL_OPTIONS: -Xmx1g' >&2; echo 'javac ${version}'; }
+    check_jdk`;
+  const args = ['--norc', '-c', script, packageFile('scripts/lib.sh')];
+  const { status, stderr } = spawnSync('/bin/bash', args, { encoding: 'utf8' });
+  expect(status).toBe(code);
+  expect(stderr.includes(`JDK ${version} is too old. Put JDK 25 or newer`)).toBe(code === 1);
+});
+
 describe('missing packages', () => {
   const APT = 'apt-get install -y --no-install-recommends';
 

@@ -338,7 +338,7 @@ const TOOLS = {
   'p11-kit': 'p11-kit',
   'ssh-keygen': 'openssh-client',
   certutil: 'libnss3-tools',
-  keytool: 'openjdk-17-jdk-headless',
+  keytool: 'default-jdk-headless',
 } as const;
 const ENGINE = { name: "OpenSSL's PKCS #11 engine", pack: 'libengine-pkcs11-openssl' };
 

@@ -68,7 +68,7 @@ final class Archive {
   private static boolean canWriteTo(Path folder) {
     try {
       return Files.isWritable(Files.createDirectories(folder));
-    } catch (IOException refused) {
+    } catch (IOException _) {
       return false;
     }
   }
@@ -139,7 +139,7 @@ final class Archive {
       List<String> lines = Files.readAllLines(folder.resolve(LIST));
       return !lines.isEmpty()
           && lines.stream().allMatch(line -> line.equals(describe(folder, line.split("\t")[0])));
-    } catch (IOException missing) {
+    } catch (IOException _) {
       return false;
     }
   }

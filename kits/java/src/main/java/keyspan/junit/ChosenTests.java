@@ -40,7 +40,7 @@ public final class ChosenTests implements PostDiscoveryFilter {
     try {
       JsonObject chosen = JsonReader.parse(Files.readString(Path.of(path)));
       return Optional.of(Set.copyOf(chosen.getStrings("tests")));
-    } catch (IOException error) {
+    } catch (IOException _) {
       return Optional.empty();
     }
   }

@@ -3,20 +3,19 @@ package keyspan.junit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 
 /**
  * The installation that the system properties name. It is closed when a class needs other options,
  * so that no client which has outlived its class keeps using it.
  */
-final class CurrentInstallation implements CloseableResource, AutoCloseable {
+final class CurrentInstallation implements AutoCloseable {
   private List<String> options;
   private Keyspan keyspan;
   private Map<String, String> properties;
   private int leases;
 
   /** JUnit closes it when its class ends. Older versions know only the first interface. */
-  final class Lease implements CloseableResource, AutoCloseable {
+  final class Lease implements AutoCloseable {
     /** Sets the system properties, which a test may have changed. */
     Keyspan use() {
       // the token of a role that a test has assumed would invalidate the root's access key
@@ -60,7 +59,7 @@ final class CurrentInstallation implements CloseableResource, AutoCloseable {
     }
     try {
       Class.forName("keyspan.jce.bridge.Token").getMethod("leaveRemovedClients").invoke(null);
-    } catch (ReflectiveOperationException absent) {
+    } catch (ReflectiveOperationException _) {
       // the project does not use the JCE provider
     }
   }

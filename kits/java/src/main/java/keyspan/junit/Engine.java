@@ -123,7 +123,7 @@ final class Engine {
     try {
       double factor = Double.parseDouble(given);
       return Math.round(DEFAULT_TIMEOUT_SECONDS * (factor >= 0.01 && factor <= 100 ? factor : 1));
-    } catch (NumberFormatException invalid) {
+    } catch (NumberFormatException _) {
       return DEFAULT_TIMEOUT_SECONDS;
     }
   }

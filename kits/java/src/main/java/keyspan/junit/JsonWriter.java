@@ -9,18 +9,17 @@ final class JsonWriter {
   private JsonWriter() {}
 
   static String format(Object value) {
-    if (value instanceof Map<?, ?> map) {
-      return map.entrySet().stream()
-          .map(entry -> quote(String.valueOf(entry.getKey())) + ":" + format(entry.getValue()))
-          .collect(Collectors.joining(",", "{", "}"));
-    }
-    if (value instanceof List<?> list) {
-      return list.stream().map(JsonWriter::format).collect(Collectors.joining(",", "[", "]"));
-    }
-    if (value == null || value instanceof Number || value instanceof Boolean) {
-      return String.valueOf(value);
-    }
-    return quote(value.toString());
+    return switch (value) {
+      case null -> "null";
+      case Number _, Boolean _ -> value.toString();
+      case Map<?, ?> map ->
+          map.entrySet().stream()
+              .map(entry -> quote(String.valueOf(entry.getKey())) + ":" + format(entry.getValue()))
+              .collect(Collectors.joining(",", "{", "}"));
+      case List<?> list ->
+          list.stream().map(JsonWriter::format).collect(Collectors.joining(",", "[", "]"));
+      default -> quote(value.toString());
+    };
   }
 
   private static String quote(String text) {

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
 import org.junit.jupiter.api.extension.TestWatcher;
 import org.junit.platform.commons.support.AnnotationSupport;
 
-/** The JUnit 5 extension behind {@link KeyspanTest}. */
+/** The JUnit extension behind {@link KeyspanTest}. */
 public final class KeyspanExtension
     implements TestInstancePreConstructCallback,
         BeforeAllCallback,
@@ -33,8 +33,7 @@ public final class KeyspanExtension
   private static final Namespace NAMESPACE = Namespace.create(KeyspanExtension.class);
 
   /** What {@code @BeforeAll} gets. JUnit closes it when the class ends. */
-  private record Group(Keyspan keyspan)
-      implements ExtensionContext.Store.CloseableResource, AutoCloseable {
+  private record Group(Keyspan keyspan) implements AutoCloseable {
     @Override
     public void close() {
       keyspan.close();
@@ -122,9 +121,9 @@ public final class KeyspanExtension
     }
     Keyspan installation = useInstallation(context);
     return store
-        .getOrComputeIfAbsent(
+        .computeIfAbsent(
             context.getUniqueId(),
-            id -> new Group(installation.beginGroup(name(context))),
+            _ -> new Group(installation.beginGroup(name(context))),
             Group.class)
         .keyspan();
   }
@@ -193,10 +192,10 @@ public final class KeyspanExtension
             .findFirst()
             .orElse(List.of());
     CurrentInstallation current =
-        context.getRoot().getStore(NAMESPACE).getOrComputeIfAbsent(CurrentInstallation.class);
+        context.getRoot().getStore(NAMESPACE).computeIfAbsent(CurrentInstallation.class);
     return context
         .getStore(NAMESPACE)
-        .getOrComputeIfAbsent(options, current::lease, CurrentInstallation.Lease.class)
+        .computeIfAbsent(options, current::lease, CurrentInstallation.Lease.class)
         .use();
   }
 }
