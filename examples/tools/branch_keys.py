@@ -1,7 +1,7 @@
 """The Encryption SDK's hierarchical keyring, with its KMS key in Keyspan.
 
 The keyring stores its branch keys in DynamoDB, which Keyspan lacks, so moto runs beside it.
-This example needs Python 3.11 or newer. The SDK imports six, but does not declare it.
+This example needs Python 3.15 or newer. The SDK imports six, but does not declare it.
 
     pip install 'aws-encryption-sdk[MPL]' 'moto[server]' six
     moto_server -H 127.0.0.1 -p 5000 &

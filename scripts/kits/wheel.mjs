@@ -12,11 +12,7 @@ import { groupByLicence, REPOSITORY } from './project.mjs';
 const VERSION = readVersion().replace(/-(\w+)\.?/, '$1');
 
 const READ_PROJECT = `
-import json, sys
-try:
-    import tomllib
-except ImportError:  # before Python 3.11
-    from pip._vendor import tomli as tomllib
+import json, sys, tomllib
 print(json.dumps(tomllib.load(sys.stdin.buffer)["project"]))`;
 
 function readProject() {

@@ -1,5 +1,4 @@
 // @module-tag long
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
@@ -7,11 +6,8 @@ import { packageFile } from '../../src/core/package-file.js';
 import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
 import type { RunningCommand } from '../support/daemon/run-directory.js';
-import {
-  condaPackages,
-  INSTALL_TIMEOUT_MS,
-  installOnce,
-} from '../support/programs/installed-programs.js';
+import { pypiPackages } from '../support/programs/current-python.js';
+import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -57,18 +53,7 @@ test(
   'the hierarchical keyring keeps its table on moto',
   { timeout: INSTALL_TIMEOUT_MS },
   async () => {
-    const venv = installOnce('encryption-sdk-4+six', (folder) => {
-      execFileSync(join(condaPackages('python=3.12'), 'bin/python'), ['-m', 'venv', folder]);
-      const install = [
-        '-m',
-        'pip',
-        'install',
-        '--disable-pip-version-check',
-        'aws-encryption-sdk[MPL]==4.*',
-        'six',
-      ];
-      execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
-    });
+    const venv = pypiPackages(['aws-encryption-sdk[MPL]==4.0.7', 'six==1.17.0']);
     const { url } = await startMoto(await openShell());
     const program = packageFile('examples/tools/branch_keys.py');
     const script = `keyspan run --per-service -- python '${program}'`;

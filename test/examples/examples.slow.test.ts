@@ -4,8 +4,6 @@
 // @module-tag jdk
 // @module-tag maven
 // @module-tag release
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
@@ -15,12 +13,9 @@ import { packageFile } from '../../src/core/package-file.js';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
+import { extendEnvironment, pypiPackages } from '../support/programs/current-python.js';
 import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
-import {
-  condaPackages,
-  INSTALL_TIMEOUT_MS,
-  installOnce,
-} from '../support/programs/installed-programs.js';
+import { INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { QUICK_START } from '../support/programs/java-scene.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
@@ -29,7 +24,6 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 type Variables = Readonly<Record<string, string>>;
 
-const PYTHON = '3.12';
 const PASSWORD = 'kmsPswd1';
 
 let kits: Kits;
@@ -84,20 +78,10 @@ const pathWith = (...folders: string[]): string =>
   [...folders, process.env['PATH']].join(delimiter);
 
 /** A new virtual environment that already sees the example's requirements. */
-async function preparePython(): Promise<Variables> {
-  const requirements = packageFile('examples/pytest/requirements.txt');
-  const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex').slice(0, 16);
-  // Debian's Python cannot create a virtual environment without a further package
-  const python = join(condaPackages(`python=${PYTHON}`), 'bin/python');
-  const cached = installOnce(`pytest-example-${PYTHON}-${hash}`, (folder) => {
-    execFileSync(python, ['-m', 'venv', folder]);
-    const install = ['-m', 'pip', 'install', '--quiet', '-r', requirements];
-    execFileSync(join(folder, 'bin/python'), install, { timeout: INSTALL_TIMEOUT_MS });
-  });
+function preparePython(): Variables {
+  const requirements = readFileSync(packageFile('examples/pytest/requirements.txt'), 'utf8');
   const venv = temporaryDirectory();
-  await outputIn(venv, [python, '-m', 'venv', '--without-pip', '.']);
-  const packages = `lib/python${PYTHON}/site-packages`;
-  writeFileSync(join(venv, packages, 'cached.pth'), join(cached, packages));
+  extendEnvironment(pypiPackages(requirements.match(/^[^#\s]+/gm) ?? []), venv);
   for (const name of ['pip', 'pytest']) {
     const script = `#!/bin/sh\nexec python -m ${name} "$@"\n`;
     writeFileSync(join(venv, 'bin', name), script, { mode: 0o755 });
@@ -150,7 +134,7 @@ test(
     };
     const shared = { SHARED_KEY: KeyMetadata.Arn, SHARED_FOLDER: temporaryDirectory() };
     const python = copyExample('pytest', kits.wheel, 'test_shared.py');
-    const env = { ...shared, ...(await prepareCluster()), ...(await preparePython()) };
+    const env = { ...shared, ...(await prepareCluster()), ...preparePython() };
 
     await step('Python', async () => {
       const PYTEST_ADDOPTS = '-k "not read_from_java"';

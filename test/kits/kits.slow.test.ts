@@ -19,8 +19,9 @@ import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { packageFile } from '../../src/core/package-file.js';
+import { extendEnvironment, pypiPackages } from '../support/programs/current-python.js';
 import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
-import { condaPackages, installOnce } from '../support/programs/installed-programs.js';
+import { installOnce } from '../support/programs/installed-programs.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { provideKits, type Kits } from '../support/programs/kits.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
@@ -103,11 +104,10 @@ describe('the Python kit', () => {
   const bin = (name: string): string => join(folder, 'venv/bin', name);
   beforeAll(async () => {
     folder = createProject('python');
-    const forTests = ['pytest', 'pytest-xdist', 'boto3', 'moto'];
-    const neighbors = ['pyfakefs', 'freezegun', 'pytest-socket'];
-    tools = condaPackages('python=3.12', 'pip', ...forTests, ...neighbors, 'mypy', 'ruff');
-    const venv = ['-m', 'venv', '--system-site-packages', '--without-pip', 'venv'];
-    await outputIn(folder, [join(tools, 'bin/python'), ...venv]);
+    const forTests = ['pytest==9.2.0', 'pytest-xdist==3.9.0', 'boto3==1.45.15', 'moto==5.2.7'];
+    const neighbors = ['pyfakefs==6.3.2', 'freezegun==1.5.5', 'pytest-socket==0.8.1'];
+    tools = pypiPackages([...forTests, ...neighbors, 'mypy==2.5.0', 'ruff==0.17.9']);
+    extendEnvironment(tools, join(folder, 'venv'));
     await outputIn(folder, [bin('python'), '-m', 'pip', 'install', '--no-index', kits.wheel]);
   }, PACK_TIMEOUT_MS);
 

@@ -10,6 +10,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { currentPlatform } from '../../src/native-files/platform.js';
 import { RunDirectory } from '../support/daemon/run-directory.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
+import { pythonProgram } from '../support/programs/current-python.js';
 import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
 import {
   condaPackages,
@@ -58,7 +59,7 @@ const pathWith = (folder: string): string => `${folder}${delimiter}${process.env
 test('a project of uv', INSTALLING, async () => {
   const project = new Project(kits.wheel, {
     PATH: pathWith(join(condaPackages('uv'), 'bin')),
-    UV_PYTHON: join(condaPackages('python=3.12'), 'bin/python'),
+    UV_PYTHON: pythonProgram(),
     UV_PYTHON_DOWNLOADS: 'never',
     UV_CACHE_DIR: temporaryDirectory(),
   });
@@ -95,7 +96,7 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
     GOFLAGS: QUICK_BUILD,
     TMPDIR: temporary.path,
   });
-  project.write('app/go.mod', 'module example.com/app\ngo 1.19\n');
+  project.write('app/go.mod', 'module example.com/app\ngo 1.27\n');
   project.write('app/app.go', 'package app');
   project.write('app/app_test.go', readExample('Test with Go', 'go'));
   project.write('app/seed_test.go', SEEDING_TEST);
@@ -104,7 +105,7 @@ test('a Go library in a subfolder of its repository', INSTALLING, async () => {
   await project.run(`mkdir .git; mv go-keyspan-* app; cd app\n${recipe('Test with Go')}`);
 
   await step('its users do not need the kit, and Windows does not build it', async () => {
-    project.write('user/go.mod', 'module user\ngo 1.19\nreplace example.com/app => ../app\n');
+    project.write('user/go.mod', 'module user\ngo 1.27\nreplace example.com/app => ../app\n');
     project.write('user/user.go', 'package user\nimport _ "example.com/app"');
     expect(await project.run('cd user; go mod tidy; go list -m all')).not.toContain('keyspan');
     expect(await project.run('cd app; GOOS=windows go list ./...')).toBe('example.com/app\n');

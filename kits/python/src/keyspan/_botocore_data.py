@@ -5,8 +5,6 @@ test does. A session gets its own copy of each model, because a test may change 
 its own loader and search paths.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

@@ -1,7 +1,5 @@
 """Leaves out the tests that a run of `keyspan drill` does not need."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path
@@ -13,7 +11,7 @@ def read_chosen_tests() -> frozenset[str] | None:
     """Returns None if all tests are to run, as they do if this process cannot read the file."""
     try:
         return frozenset(json.loads(Path(os.environ["KEYSPAN_DRILL_TESTS"]).read_bytes())["tests"])
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return None
 
 

@@ -1,7 +1,5 @@
 """The connection to `keyspan kit`, which has all the logic."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,16 +1,14 @@
 """What a test can do with an installation."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, Self
 
 from keyspan._botocore_data import share_botocore_data
 from keyspan._engine import Engine
@@ -156,7 +154,7 @@ class Clock:
         return self._time("resetClock")
 
     def _time(self, method: str, **params: object) -> datetime:
-        return datetime.fromtimestamp(self._call(method, **params)["time"] / 1000, timezone.utc)
+        return datetime.fromtimestamp(self._call(method, **params)["time"] / 1000, UTC)
 
 
 class Keyspan:
@@ -264,7 +262,7 @@ class Keyspan:
         else:
             self._call("end", passed=passed)
 
-    def __enter__(self) -> Keyspan:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:

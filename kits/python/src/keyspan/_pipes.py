@@ -1,7 +1,5 @@
 """Exchanges lines with a process, and gives up if the process hangs."""
 
-from __future__ import annotations
-
 import os
 from selectors import EVENT_READ, EVENT_WRITE, DefaultSelector
 from typing import IO

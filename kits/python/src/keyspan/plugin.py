@@ -1,7 +1,5 @@
 """The pytest plugin. It starts nothing until a test asks for one of its fixtures."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Generator, Iterator
@@ -115,12 +113,14 @@ class _Run:
         if "keyspan_session" in getattr(item, "fixturenames", ()):
             self.begin(self.start())
 
-    @pytest.hookimpl(hookwrapper=True)
-    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Iterator[None]:
-        yield
-        if self.test and request.scope != "function":
-            # its teardown follows some later test, and needs Keyspan without that test's faults
-            request.addfinalizer(lambda: self.begin(self.start()))
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, Any, Any]:
+        try:
+            return (yield)
+        finally:
+            if self.test and request.scope != "function":
+                # its teardown follows some later test, and needs Keyspan without that test's faults
+                request.addfinalizer(lambda: self.begin(self.start()))
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_teardown(self) -> None:
@@ -128,9 +128,9 @@ class _Run:
         if self._idle_faults:
             pytest.fail(self._idle_faults, pytrace=False)
 
-    @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self) -> Generator[None, Any, None]:
-        report = (yield).get_result()
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self) -> Generator[None, Any, Any]:
+        report = yield
         self._reports.append(report)
         if report.failed and (refusals := self._list_refusals()):
             report.sections.append(("Keyspan", refusals))
@@ -141,6 +141,7 @@ class _Run:
             # an error in a fixture's teardown skips the hook above
             with contextlib.suppress(KeyspanError):
                 self._ending.close()
+        return report
 
     @pytest.hookimpl(trylast=True)
     def pytest_sessionfinish(self) -> None:
@@ -170,13 +171,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--keyspan-options", default="", metavar="OPTIONS", help=f"further {about}")
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_cmdline_main(config: pytest.Config) -> Iterator[None]:
+@pytest.hookimpl(wrapper=True)
+def pytest_cmdline_main(config: pytest.Config) -> Generator[None, Any, Any]:
     # A drill's few tests must follow each other in one process, where a failure can harm the next.
     # This is the option -n of pytest-xdist.
     if hasattr(config.option, "numprocesses") and read_chosen_tests() is not None:
         config.option.numprocesses = 0
-    yield
+    return (yield)
 
 
 def pytest_configure(config: pytest.Config) -> None:

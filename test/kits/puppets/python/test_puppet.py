@@ -2,7 +2,7 @@
 
 import os
 import socket
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import boto3
 import pytest
@@ -25,7 +25,7 @@ def perform(keyspan, verb, *words):
         target = {words[0]: words[1]}
         return keyspan.fault(**target, error=words[2], times=int(words[3]), optional=len(words) > 4)
     if verb == "set":
-        return keyspan.clock.set(datetime.fromtimestamp(int(words[0]), timezone.utc)).timestamp()
+        return keyspan.clock.set(datetime.fromtimestamp(int(words[0]), UTC)).timestamp()
     return {
         "aws": lambda: describe(keyspan.aws),
         "default-key": lambda: boto3.client("sts")._get_credentials().access_key,
