@@ -14,7 +14,7 @@ import {
 import { locateSoftHsm } from '../../dist/core/pkcs11-libraries/softhsm-library.js';
 import { currentPlatform } from '../../dist/native-files/platform.js';
 import { describeNode, describeSystemFile } from './components.mjs';
-import { findBesideGlibc, findLicence, findLicenceAbove, IS_MACOS } from './system-files.mjs';
+import { findLicence, findLicenceAbove, findPackagedLibrary, IS_MACOS } from './system-files.mjs';
 import { listLibraries, readDebianLicence, run } from './system-files.mjs';
 
 const UTIL = 'softhsm2-util';
@@ -108,7 +108,7 @@ export function addRuntime(root) {
   const ofSoftHsm = [library, util].flatMap((file) => listLibraries(file, dependencies));
   for (const { name, path } of [...ofNode, ...ofSoftHsm]) {
     // the loader may prefer the libraries of a GCC whose licence and source no package names
-    if (isSpare(name)) files.set(join(root, SPARE_FOLDER, name), findBesideGlibc(name) ?? path);
+    if (isSpare(name)) files.set(join(root, SPARE_FOLDER, name), findPackagedLibrary(name) ?? path);
     else files.set(join(copy.dependencies, basename(name)), path);
   }
   const components = [describeNode()];

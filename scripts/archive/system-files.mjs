@@ -35,13 +35,6 @@ export function listLibraries(file, folder = '') {
     .filter(({ name }) => !EVERY_SYSTEM_HAS.test(name));
 }
 
-/** The distribution's own copy of a library, which is beside glibc, if it has one. */
-export function findBesideGlibc(name) {
-  const [, glibc] = /libc\.so\.6 => (\S+)/.exec(run('ldd', [process.execPath]));
-  const path = join(dirname(glibc), name);
-  return existsSync(path) ? path : undefined;
-}
-
 const readAll = (paths) => paths.map((path) => readFileSync(path, 'utf8')).join('\n');
 
 /** Debian's copyright files refer to the texts of common licences. */
@@ -99,3 +92,12 @@ export function askPackageManager(file, questions) {
 export const findLicence = (file) =>
   askPackageManager(file, { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk }) ||
   findLicenceAbove(realpathSync(file));
+
+/** The distribution's own copy of a library, even if the link `name` leads to another one. */
+export function findPackagedLibrary(name) {
+  const [, folder] = /=> (\S+)\/libc\.so\.6/.exec(run('ldd', [process.execPath]));
+  return readdirSync(folder)
+    .filter((file) => file.startsWith(name))
+    .map((file) => join(folder, file))
+    .find((path) => findLicence(path) !== '');
+}
