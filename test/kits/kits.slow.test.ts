@@ -313,7 +313,9 @@ describe('the Java kit', () => {
   });
 
   test('does not share with the other jobs of a CI agent', MANY_STEPS, async () => {
-    const job = [...mvn, 'surefire:test', '-Dtest=FailoverTest', '-DforkCount=0'];
+    // Surefire refuses options for a JVM that it does not start
+    const unforked = mvn.filter((word) => !word.startsWith('-DargLine='));
+    const job = [...unforked, 'surefire:test', '-Dtest=FailoverTest', '-DforkCount=0'];
     const env = { PATH, MAVEN_OPTS, KEYSPAN_COMMAND: 'echo' };
     const output = await outputIn(folder, ['java', 'Agent.java', ...job], env);
     expect(output).toContain('kit --protocol=1');

@@ -46,7 +46,7 @@ export function pypiPackages(packages: readonly string[]): string {
 export const pythonWith = (packages: readonly string[]): string =>
   join(pypiPackages(packages), 'bin/python');
 
-/** Creates a virtual environment for a test to install into, which sees the packages of `shared`. */
+/** Creates a test's own virtual environment, which also sees the packages of `shared`. */
 export function extendEnvironment(shared: string, folder: string): void {
   execFileSync(pythonProgram(), ['-m', 'venv', '--without-pip', folder]);
   const packages = `lib/python${VERSION}/site-packages`;

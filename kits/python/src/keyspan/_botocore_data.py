@@ -79,7 +79,7 @@ def _is_endpoint_list(data: dict[str, Any]) -> bool:
     return any("services" in partition for partition in data.get("partitions", ()))
 
 
-def _identify_sources(loader: Any) -> Hashable | None:
+def _identify_sources(loader: Any) -> tuple[object, ...] | None:
     """Returns None if the loader reads a folder of the user's, whose files a test may change."""
     try:
         folders = tuple(filter(os.path.isdir, loader.search_paths))
