@@ -91,7 +91,8 @@ describe("a program gets SoftHSM2's results", () => {
 
   test('and stays clean under valgrind with the habit of leaving fields unset', async () => {
     await startCheck(findHome(keyspan.home));
-    const words = ['-q', '--error-exitcode=9', habits, 'unset', LIBRARY];
+    const known = `--suppressions=${packageFile('test/pkcs11/watch/loader.supp')}`;
+    const words = ['-q', '--error-exitcode=9', known, habits, 'unset', LIBRARY];
     expect(await run(watched, 'valgrind', ...words)).toMatch(/C_EncryptInit.* 0\n/);
   }, 120_000);
 
