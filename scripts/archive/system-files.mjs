@@ -92,3 +92,12 @@ export function askPackageManager(file, questions) {
 export const findLicence = (file) =>
   askPackageManager(file, { 'dpkg-query': askDpkg, rpm: askRpm, apk: askApk }) ||
   findLicenceAbove(realpathSync(file));
+
+/** The distribution's own copy of a library, even if the link `name` leads to another one. */
+export function findPackagedLibrary(name) {
+  const [, folder] = /=> (\S+)\/libc\.so\.6/.exec(run('ldd', [process.execPath]));
+  return readdirSync(folder)
+    .filter((file) => file.startsWith(name))
+    .map((file) => join(folder, file))
+    .find((path) => findLicence(path) !== '');
+}

@@ -5,8 +5,6 @@ test does. A session gets its own copy of each model, because a test may change 
 its own loader and search paths.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os
@@ -81,7 +79,7 @@ def _is_endpoint_list(data: dict[str, Any]) -> bool:
     return any("services" in partition for partition in data.get("partitions", ()))
 
 
-def _identify_sources(loader: Any) -> Hashable | None:
+def _identify_sources(loader: Any) -> tuple[object, ...] | None:
     """Returns None if the loader reads a folder of the user's, whose files a test may change."""
     try:
         folders = tuple(filter(os.path.isdir, loader.search_paths))
