@@ -163,8 +163,8 @@ export class EniListener {
   }
 
   /**
-   * @param stream the request's socket, or a wrapper while a body is
-   * outstanding. The wrapper says nothing about the client, and repeats the socket's errors.
+   * @param stream the request's socket, or a wrapper while a body is outstanding. The wrapper says
+   * nothing about the client, and repeats the socket's errors.
    */
   #upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     stream.on('error', () => stream.destroy());

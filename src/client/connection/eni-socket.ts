@@ -34,11 +34,14 @@ export async function openEniSocket<T>(
   take: (socket: WebSocket, stream: Duplex, headers: IncomingMessage['headers']) => T,
 ): Promise<T> {
   const chain = new PeerChain();
+  const passage =
+    tunnel === undefined ? undefined : await openTunnel(tunnel, new URL(endpoint), signal);
+  const startTls = passage && deferTls(passage);
   const socket = new WebSocket(endpoint, subprotocol, {
     ...chooseCiphers(),
     ...options,
     // ws passes this option on to `tls.connect`
-    ...(tunnel !== undefined && { socket: await openTunnel(tunnel, new URL(endpoint), signal) }),
+    ...(passage && { socket: passage }),
     checkServerIdentity: (_host: string, certificate) => {
       // ws declares a boolean, but Node.js, which calls this, expects an error or undefined
       const peer = certificate as unknown as PeerCertificate;
@@ -47,6 +50,7 @@ export async function openEniSocket<T>(
     perMessageDeflate: false,
     finishRequest: (opening) => {
       chain.watch(opening);
+      if (startTls) opening.once('socket', startTls);
       sendHandshake(opening, signal);
     },
     followRedirects: false,
@@ -93,6 +97,16 @@ async function openTunnel(
   socket.unshift(early);
   if (response.statusCode !== 200) throw await readRefusal(response, socket, NOT_KEYSPAN);
   return socket.setNoDelay();
+}
+
+/**
+ * Makes TLS wait, as it does on a socket that is still connecting. Node.js refuses to give a
+ * request a socket with unread bytes, and the ENI's first TLS message could arrive that early.
+ * @returns the function that starts TLS
+ */
+function deferTls(socket: Socket): () => void {
+  Object.assign(socket, { connecting: true });
+  return () => void Object.assign(socket, { connecting: false }).emit('connect');
 }
 
 /** Reads as much of a refusal's body as arrives promptly, and closes the connection. */

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { connect as connectTls } from 'node:tls';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import tls, { connect as connectTls } from 'node:tls';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
@@ -52,6 +52,20 @@ test('a named ENI serves its own clients, and is unavailable while its HSM is do
   onTestFinished(async () => void (await callOperator(daemon.home, 'HsmStart', { id })));
   expect(await findHsm()).not.toBe(id);
   expect(await enter(new URL(url).host)).toBe(503);
+});
+
+test('a client that is slower than the ENI connects at its first attempt', async () => {
+  const real = tls.connect;
+  const stalled = vi.spyOn(tls, 'connect').mockImplementation((options) => {
+    const socket = real(options);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    return socket;
+  });
+  onTestFinished(() => stalled.mockRestore());
+  const client = await daemon.client({ tunnel: status.endpoints.aws, connectTimeoutMs: 0 });
+  const { Plaintext } = await client.kms.generateRandom({ NumberOfBytes: 1 });
+  expect(Plaintext).toHaveLength(1);
+  expect(stalled).toHaveBeenCalled();
 });
 
 test('a folder and its open client outlive all HSMs', async () => {
