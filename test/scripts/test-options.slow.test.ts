@@ -26,7 +26,7 @@ describe('--slow and --release', () => {
     const [slow, release] = [list('slow'), list('release')];
     expect([...list('default'), ...slow, ...release].toSorted()).toEqual(list('all').toSorted());
     expect(slow).toContain('[main] test/kits/kits.slow.test.ts');
-    expect(slow).toContain('[main] test/examples/examples.slow.test.ts');
+    expect(release).toContain('[main] test/examples/examples.slow.test.ts');
     expect(slow).toContain('[main] test/manual/readme.slow.test.ts');
     expect(release).toContain('[main] test/scripts/archive.slow.test.ts');
     expect(release).toContain('[main] test/kits/projects.slow.test.ts');
