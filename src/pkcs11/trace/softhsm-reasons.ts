@@ -284,7 +284,7 @@ function explainData({ call, args, rv, mechanism, objects }: SoftHsmRefusal): st
       return args.includes(null) || input?.length === 0 ? 'the input is NULL or empty' : undefined;
     case CKR.GENERAL_ERROR:
     case CKR.ENCRYPTED_DATA_INVALID:
-      return explainFailedOperation(call, mechanism.type, { bytes: input?.length, modulus });
+      return explainFailedOperation(call, mechanism, { bytes: input?.length, modulus });
     default:
       return undefined;
   }
@@ -308,7 +308,7 @@ const PADDING_BYTES: ReadonlyMap<number, number> = new Map([
 
 function explainFailedOperation(
   call: P11CallName,
-  type: number,
+  { type, parameter }: P11Mechanism,
   { bytes, modulus }: { readonly bytes: number | undefined; readonly modulus: number | undefined },
 ): string | undefined {
   const name = nameMechanism(type);
@@ -328,8 +328,12 @@ function explainFailedOperation(
     }
   }
   if (call !== 'C_Decrypt' && call !== 'C_DecryptFinal') return undefined;
+  if (parameter?.kind === 'gcm' && parameter.tagBits === 0) {
+    return 'the GCM tag has 0 bits, with which SoftHSM2 never decrypts; set ulTagBits to 128';
+  }
   if (type === CKM.AES_GCM) {
-    return 'the GCM tag does not match: the key, IV, additional data or ciphertext is wrong';
+    const causes = 'the key, IV, additional data, tag length or ciphertext';
+    return `the GCM tag does not match: ${causes} is wrong`;
   }
   const isPadded = padding || name.endsWith('_PAD');
   return isPadded ? 'the padding is invalid: the key, IV or ciphertext is wrong' : undefined;

@@ -20,6 +20,7 @@ import { EmptySearches } from './empty-searches.js';
 import { explainReturnValue, findGivenReason } from './general-reasons.js';
 import { readLocalAnswer } from './local-answers.js';
 import { continuesListing, isAttributeProbe, mayBeValueProbe, SlotSearches } from './probes.js';
+import { SmallBuffers } from './small-buffers.js';
 import { SoftHsmExplainer } from './softhsm-explainer.js';
 import { TraceBuffer, type PendingCall } from './trace-buffer.js';
 
@@ -79,6 +80,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
   readonly #undecided = new WeakMap<Application, PendingCall>();
   readonly #slotSearches = new SlotSearches();
   readonly #emptySearches = new EmptySearches();
+  readonly #smallBuffers = new SmallBuffers();
   #total = 0;
   #unseen = 0;
   /** by path */
@@ -176,7 +178,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
   async lastRefusals(): Promise<TracedCall[]> {
     await this.settle();
     const refusals = await Promise.all(this.#lastRefusals.map(async (call) => await call));
-    const calls = [...this.#emptySearches.calls, ...refusals];
+    const calls = [...this.#emptySearches.calls, ...this.#smallBuffers.calls, ...refusals];
     return calls.sort((left, right) => Date.parse(left.time) - Date.parse(right.time));
   }
 
@@ -208,6 +210,7 @@ export class Tracer implements CallObserver, AsyncDisposable {
     this.#total += 1;
     this.#decideProbe(application, request);
     this.#slotSearches.note(application, request, rv);
+    this.#smallBuffers.note({ application, request, result, rv }, describeCall);
     // a watched program may report only a part of a search
     const seesEveryCall = application.life === undefined || this.needsEveryRecord;
     if (isOk && seesEveryCall) this.#emptySearches.note(application, request, result);

@@ -68,6 +68,10 @@ const pss = (mgf: number, saltLength: number): P11Mechanism => ({
   type: CKM.SHA256_RSA_PKCS_PSS,
   parameter: { kind: 'pss', hash: CKM.SHA256, mgf, saltLength },
 });
+const gcm = (tagBits: number): P11Mechanism => ({
+  type: CKM.AES_GCM,
+  parameter: { kind: 'gcm', iv: Buffer.alloc(12), ivBits: 96, aad: null, tagBits },
+});
 const CBC_PAD = { type: CKM.AES_CBC_PAD, parameter: { kind: 'iv', iv: Buffer.alloc(16) } } as const;
 const BOTH = { [CKA.SENSITIVE]: true, [CKA.EXTRACTABLE]: true };
 const POINT = Buffer.alloc(65, 4);
@@ -213,6 +217,8 @@ test.for<readonly [string, () => Promise<unknown>, RegExp]>([
     async () => sign(pss(2, 32), await importPaddedRsa(), 32),
     /^CKA_MODULUS of .* begins with a zero byte/,
   ],
+  ['a GCM tag of 0 bits', () => decrypt(gcm(0), keys.aes, 32), /^the GCM tag has 0 bits/],
+  ['a wrong GCM tag', () => decrypt(gcm(96), keys.aes, 32), /tag length or ciphertext is wrong$/],
   ['a key that is sensitive already', () => change(BOTH, BOTH), /^CKA_SENSITIVE/],
   [
     'a key that is not extractable',

@@ -160,7 +160,7 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
     expect((await callOperator(home, 'Pkcs11Refusals')).calls.at(-1)).toEqual(reading[0]);
   });
 
-  test('a small buffer is an error in the trace, but not one of the last refusals', async () => {
+  test('a small buffer is an error in the trace, and a last refusal until it is repeated', async () => {
     await using user = await fixture.logIn();
     const { client, session } = user;
     const before = await callOperator(home, 'Pkcs11Refusals');
@@ -170,6 +170,11 @@ describe.each(['pkcs11', 'cloudhsm', 'softhsm'] as const)('in the %s profile', (
       await client.call('C_Digest', [session, PLAINTEXT, 8]);
     }, true);
     expect(calls).toMatchObject([{ function: 'C_Digest', rv: 'CKR_BUFFER_TOO_SMALL' }]);
+    expect((await callOperator(home, 'Pkcs11Refusals')).calls.at(-1)).toMatchObject({
+      function: 'C_Digest',
+      reason: 'the buffer holds 8, but the result needs 32',
+    });
+    await client.call('C_Digest', [session, PLAINTEXT, 32]);
     expect((await callOperator(home, 'Pkcs11Refusals')).calls).toEqual(before.calls);
   });
 });

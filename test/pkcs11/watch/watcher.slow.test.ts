@@ -13,6 +13,7 @@ import { waitForExit } from '../../../src/installation/daemon-process.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { packageFile } from '../../../src/core/package-file.js';
+import { CKM } from '../../../src/core/pkcs11.js';
 import { findHome } from '../../../src/home/find-home.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';
 import { WATCH } from '../../../src/protocol/p11/watch.js';
@@ -219,6 +220,25 @@ test("an HSM's faults reach calls in a session as partition-call, and others as 
   expect(await application.call('info a', 'open b', 'open b')).toEqual(['user', error, OK]);
   await keyspan.fault({ hsm, operation: 'partition-call', error });
   expect(await application.call('init a', 'init a', 'sign a')).toEqual([error, OK, OK]);
+});
+
+test.each([
+  ['gives up', [8], 1],
+  ['tries again', [8, 32], 0],
+])('a small buffer is reported only if the program gives up: it %s', async (_, sizes, count) => {
+  const program = `const library = new (require('pkcs11js').PKCS11)();
+    library.load(process.env.MODULE);
+    library.C_Initialize();
+    const session = library.C_OpenSession(library.C_GetSlotList(true)[0], 4);
+    library.C_DigestInit(session, { mechanism: ${CKM.SHA256} });
+    for (const size of [${sizes}]) {
+      try { library.C_Digest(session, Buffer.alloc(1), Buffer.alloc(size)); } catch {}
+    }
+    console.log(process.pid);`;
+  const pid = Number(await run(watched, process.execPath, '--eval', program));
+  const { calls } = await operate('Pkcs11Refusals');
+  const own = calls.filter((call) => call.pid === pid).map(({ rv }) => rv);
+  expect(own).toEqual(Array(count).fill('CKR_BUFFER_TOO_SMALL'));
 });
 
 test('no record has a PIN, a secret key or plaintext', async () => {

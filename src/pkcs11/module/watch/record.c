@@ -19,6 +19,10 @@
 
 /* whether the last call was refused a sensitive value; only the next one tells what that meant */
 static atomic_bool follows_probe;
+
+/* by a hash of the session and the function: whether the last such call's buffer was too small */
+#define SMALL_BUFFERS_MAX 1021
+static atomic_bool had_small_buffer[SMALL_BUFFERS_MAX];
 /* the objects whose attributes the daemon has, each with the link's generation in its upper half */
 static atomic_ulong described[DESCRIBED_MAX];
 
@@ -313,13 +317,22 @@ static void forget_found(const struct watched_call *call) {
   for (CK_ULONG i = read_result(call->words[3]); i-- > 0;) described[found[i] % DESCRIBED_MAX] = 0;
 }
 
+/* The daemon reports a small buffer unless it learns that the program has tried again. */
+static bool repeats_after_small_buffer(const struct watched_call *call) {
+  if (!CALL_FORMATS[call->id].in_session) return false;
+  atomic_bool *had = &had_small_buffer[(call->words[0] * 128 + call->id) % SMALL_BUFFERS_MAX];
+  bool is_small = call->rv == CKR_BUFFER_TOO_SMALL;
+  return (*had || is_small) && atomic_exchange(had, is_small);
+}
+
 void record_finish(struct watched_call *call, unsigned wishes) {
   bool is_reading = call->id == CALL_C_GetAttributeValue && !call->is_injected;
   bool is_probe = is_reading && call->rv == CKR_ATTRIBUTE_SENSITIVE;
   bool is_next = (follows_probe || is_probe) && atomic_exchange(&follows_probe, is_probe);
   /* tools that list objects ask for every attribute that they know */
   bool has_failed = call->rv != CKR_OK && !(is_reading && call->rv == CKR_ATTRIBUTE_TYPE_INVALID);
-  bool is_wanted = has_failed || is_next || call->question != 0 ||
+  bool is_repeated = repeats_after_small_buffer(call);
+  bool is_wanted = has_failed || is_next || is_repeated || call->question != 0 ||
                    WATCH_CALLS[call->id].is_always_sent || (wishes & WATCH_EVERY_CALL);
   if (wishes != 0 && is_wanted) {
     struct session session;
