@@ -1,5 +1,6 @@
 // What the check needs to know about an application, whichever token answers it.
 import { CKA, CKU } from '../../core/pkcs11.js';
+import { SOFTHSM_UTIL } from '../../protocol/keyspan/record.js';
 import type { Profile } from '../../protocol/p11/mechanism-table.js';
 import type { Attributes, ObservedApplication } from '../observed-application.js';
 import { Application } from '../server/application.js';
@@ -10,6 +11,10 @@ export type { Attributes };
 /** With `--softhsm`, SoftHSM2 answers whatever the installation's profile is. */
 export const findAnsweringProfile = ({ softHsm, options }: ObservedApplication): Profile =>
   softHsm ? 'softhsm' : options.profile;
+
+/** It only prepares tokens, with calls that nobody can change, and never runs against CloudHSM. */
+export const isSoftHsmUtil = ({ program }: ObservedApplication): boolean =>
+  program?.program === SOFTHSM_UTIL;
 
 const findView = (application: ObservedApplication, session: number) =>
   application instanceof Application ? application.sessions.get(session)?.view : undefined;

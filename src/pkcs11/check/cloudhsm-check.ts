@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
 import { describeBreach, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import type { CheckReport, CheckTarget, Finding } from '../../protocol/keyspan/pkcs11-trace.js';
+import { SOFTHSM_UTIL } from '../../protocol/keyspan/record.js';
 import { FindingList } from './finding-list.js';
 import { CALLS_WITHOUT_SESSION } from '../../protocol/p11/calls.js';
 import { MECHANISM_USES } from '../../protocol/p11/mechanism-uses.js';
@@ -11,7 +12,7 @@ import { nameFunction } from '../trace/describe-call.js';
 import { describeCall, type FinishedCall } from '../trace/tracer.js';
 import { fitAdvice } from './advice.js';
 import { ApplicationCheck } from './application-check.js';
-import { findAnsweringProfile, hasChosenNonFips } from './caller.js';
+import { findAnsweringProfile, hasChosenNonFips, isSoftHsmUtil } from './caller.js';
 import { ObjectHistory } from './known-objects.js';
 import { TestNames, type KitTests } from './test-names.js';
 import type { SharedKeys } from './token-keys.js';
@@ -20,6 +21,8 @@ import { TokenSearch } from './token-search.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
 const OTHERS = 'others';
+
+const UTIL_ADVICE = 'This tool does not work with CloudHSM. Import the key there in another way.';
 
 function count(counts: Map<string, number>, given: string): void {
   const name = counts.has(given) || counts.size < LIMITS.p11_check_names_max ? given : OTHERS;
@@ -169,7 +172,11 @@ export class CloudHsmCheck {
     finished: FinishedCall,
     { test, isFips }: { readonly test: string | undefined; readonly isFips: boolean },
   ): void {
-    const { subject, outcome = 'refused' } = describeBreach(breach);
+    const described = describeBreach(breach);
+    const { outcome = 'refused' } = described;
+    const isFixture = isSoftHsmUtil(finished.application) && described.kind !== 'token';
+    // with a subject of its own, it cannot hide the same finding of the program
+    const subject = isFixture ? `${SOFTHSM_UTIL}: ${described.subject}` : described.subject;
     this.#findings.add({ subject, outcome }, () => {
       const { application } = finished;
       const { rule, kind, reason, advice } = describeBreach(
@@ -181,7 +188,8 @@ export class CloudHsmCheck {
         }),
       );
       const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };
-      return { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+      const finding = { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+      return isFixture ? { ...finding, kind: 'token', advice: UTIL_ADVICE } : finding;
     });
   }
 }

@@ -12,6 +12,7 @@ import { attempt } from './attempt.js';
 import {
   findAnsweringProfile,
   findSession,
+  isSoftHsmUtil,
   readNewFlags,
   readObject,
   type Attributes,
@@ -91,6 +92,8 @@ export class KnownObjects {
   add(finished: FinishedCall, objects: CheckedCreation['objects']): Breach[] {
     const { application, request, result } = finished;
     if (!result.values || objects.length === 0) return [];
+    // its keys are judged like those from before the run
+    if (isSoftHsmUtil(application)) return [];
     const handles = result.values.slice(-objects.length);
     const [token, session] = [findToken(finished), request.args[0] as number];
     const profile = findAnsweringProfile(application);

@@ -82,14 +82,6 @@ function listFixes(rule: Finding['rule'], findings: readonly Finding[]): string[
   ]);
 }
 
-const isFromUtil = (finding: Finding): boolean =>
-  !isAboutRequest(finding) && finding.firstCall.program === 'softhsm2-util';
-
-const UTIL_FIX = [
-  "You cannot change softhsm2-util's calls.",
-  'If it only imports a fixture, check just your own program, with --program NAME.',
-];
-
 export interface GroupOptions {
   /** the groups that are printed above this one, whose calls need not be repeated */
   readonly earlier?: readonly Group[];
@@ -116,7 +108,7 @@ export function describeGroup(
     title: describeProblem(first),
     seen: [...subjects, ...listOrigin(first, earlier)],
     why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
-    fix: [...listFixes(first.rule, shown), ...(shown.some(isFromUtil) ? UTIL_FIX : [])],
+    fix: listFixes(first.rule, shown),
     callAt: isAboutRequest(first) ? undefined : subjects.length,
   };
 }
