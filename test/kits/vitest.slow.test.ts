@@ -243,12 +243,12 @@ test.each([
   ['plugins: [keyspan({ seed: {} })]', "Keyspan's option seed must be a string"],
   ["plugins: [keyspan({ fips: 'false' })]", "Keyspan's option fips must be true or false"],
   [
-    "plugins: [keyspan()], test: { projects: [{ test: { name: 'unit' } }] }",
+    'plugins: [keyspan()], test: { projects: [{ extends: false }] }',
     "Keyspan's plugin applies to none of the projects.",
   ],
   [
-    "plugins: [keyspan()], test: { projects: [{ extends: true }, { test: { name: 'unit' } }] }",
-    'the tests of the project "unit" do not get Keyspan',
+    'plugins: [keyspan()], test: { projects: [{}, { extends: false }] }',
+    'the tests of the project "1" do not get Keyspan',
   ],
 ])('explains the configuration { %s }', async (fields, message) => {
   const files = { 'vitest.config.mjs': configure(fields), 'alias.spec.mjs': CREATES_ALIAS };
@@ -257,7 +257,7 @@ test.each([
 });
 
 test('--project may select only projects without Keyspan', async () => {
-  const projects = "[{ extends: true }, { test: { name: 'unit' } }]";
+  const projects = "[{}, { extends: false, test: { name: 'unit' } }]";
   const files = {
     'vitest.config.mjs': configure(`plugins: [keyspan()], test: { projects: ${projects} }`),
     'unit.spec.mjs': "import { test } from 'vitest'; test('passes', () => {});",

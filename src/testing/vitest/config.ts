@@ -42,6 +42,7 @@ interface TestConfig {
   provide?: { [ARGUMENTS]?: Arguments };
   testTimeout?: number;
   hookTimeout?: number;
+  sharedViteServer?: boolean;
   browser?: { enabled?: boolean };
   server?: { deps?: { inline?: true | (string | RegExp)[] } };
 }
@@ -82,6 +83,8 @@ function addKit(test: TestConfig, words: Arguments): void {
   if (inherited) return;
   test.globalSetup = [packageFile(GLOBAL_SETUP), test.globalSetup ?? []].flat();
   test.setupFiles = [packageFile(SETUP_FILE), test.setupFiles ?? []].flat();
+  // a project that shares the root's server gets the root's settings without any plugin's changes
+  test.sharedViteServer = false;
   // a test's time includes its wait for the tests of other workers
   test.testTimeout ??= LIMITS.vitest_test_timeout_ms;
   test.hookTimeout ??= LIMITS.vitest_test_timeout_ms;

@@ -90,7 +90,7 @@ describe("AWS's SDK for JavaScript, set to CBOR,", () => {
     );
     const key = createPublicKey({ key: Buffer.from(PublicKey), format: 'der', type: 'spki' });
     const EncryptedKeyMaterial = publicEncrypt(key, randomBytes(32));
-    const ValidTo = new Date(Math.floor(Date.now() / 1_000) * 1_000 + 86_400_500);
+    const ValidTo = new Date(Math.floor(Date.now() / 1_000) * 1_000 + 86_400_000);
     await kms.send(
       new sdk.ImportKeyMaterialCommand({ KeyId, ImportToken, EncryptedKeyMaterial, ValidTo }),
     );
