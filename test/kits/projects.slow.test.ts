@@ -56,6 +56,9 @@ class Project {
 
 const pathWith = (folder: string): string => `${folder}${delimiter}${process.env['PATH']}`;
 
+const expectRegion = (region: string): string =>
+  `def test_region(keyspan):\n    assert keyspan.aws["region_name"] == "${region}"\n`;
+
 test('a project of uv', INSTALLING, async () => {
   const project = new Project(kits.wheel, {
     PATH: pathWith(join(condaPackages('uv'), 'bin')),
@@ -70,11 +73,16 @@ test('a project of uv', INSTALLING, async () => {
   expect(await project.run(`uv init --bare --name app\n${adopt}`)).toContain('1 passed');
 
   await step("from a subfolder, with the wheel's own command", async () => {
-    const script = 'export KEYSPAN_COMMAND=$PWD/.venv/bin/keyspan; cd tests; uv run pytest';
-    project.write('keyspan.config.yaml', 'enforce: true');
-    const refusal = await project.run(`${script} || true`);
-    expect(refusal).toMatch(/keyspan.config.yaml was not read.*1 error/s);
-    expect(await project.run(`mkdir .git; ${script}`)).toContain('1 passed');
+    project.write('keyspan.config.yaml', 'region: eu-west-1');
+    project.write('tests/test_region.py', expectRegion('eu-west-1'));
+    const script = 'cd tests; KEYSPAN_COMMAND=../.venv/bin/keyspan uv run pytest';
+    expect(await project.run(script)).toContain('2 passed');
+  });
+  await step("from the top, with a package's own settings", async () => {
+    project.write('billing/pytest.ini', '[pytest]');
+    project.write('billing/keyspan.config.yaml', 'hsms: 1\nregion: eu-west-2');
+    project.write('billing/test_billing.py', expectRegion('eu-west-2'));
+    expect(await project.run('uv run pytest billing')).toContain('1 passed');
   });
   await step('a Mac installs it without Keyspan', async () => {
     const sync = 'uv sync --locked --python-platform aarch64-apple-darwin';

@@ -27,7 +27,9 @@ class KeyspanError(Exception):
 
 def _find_command() -> str:
     default = str(BUNDLED_COMMAND) if BUNDLED_COMMAND.exists() else "keyspan"
-    return os.environ.get("KEYSPAN_COMMAND") or default
+    command = os.environ.get("KEYSPAN_COMMAND") or default
+    # the process may start in another folder
+    return os.path.abspath(command) if os.sep in command else command
 
 
 def _read_timeout() -> int:
@@ -42,13 +44,14 @@ def _read_timeout() -> int:
 class Engine:
     """One process, which ends when this one does."""
 
-    def __init__(self, options: Sequence[str]) -> None:
+    def __init__(self, options: Sequence[str], folder: Path | None = None) -> None:
         self._timeout = _read_timeout()
         command = [_find_command(), "kit", "--protocol", "1", *options]
         try:
             self._process = subprocess.Popen(
                 command,
                 bufsize=0,
+                cwd=folder,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,

@@ -41,16 +41,15 @@ def _split_options(text: str, folders: list[Path]) -> Iterator[str]:
             yield word
 
 
-def _require_project_settings(config: pytest.Config, engine: Engine) -> None:
-    """Keyspan searches from the current folder, which may be outside pytest's project."""
-    expected = config.rootpath / _SETTINGS_FILE
-    files = map(Path, engine.started.get("files", []))
-    # this is empty if the tests have joined a surrounding command
-    searched = [path for path in files if path.name == _SETTINGS_FILE]
-    if searched and expected.exists() and not any(map(Path.exists, searched)):
-        engine.close()
-        message = f"{expected} was not read. Start pytest in that folder."
-        raise KeyspanError(message, "KeyspanConfig")
+def _find_project_folder(config: pytest.Config) -> Path:
+    """Keyspan searches for its settings from this folder, and not from wherever pytest started."""
+    started_in, root = config.invocation_params.dir, config.rootpath
+    innermost = started_in if started_in.is_relative_to(root) else root
+    for folder in (innermost, *innermost.parents):
+        is_near = folder.is_relative_to(root) or folder.is_relative_to(started_in)
+        if is_near and (folder / _SETTINGS_FILE).exists():
+            return folder
+    return started_in
 
 
 class _Run:
@@ -70,8 +69,7 @@ class _Run:
     def start(self) -> Keyspan:
         if self._started is None:
             try:
-                engine = Engine(_read_options(self._config))
-                _require_project_settings(self._config, engine)
+                engine = Engine(_read_options(self._config), _find_project_folder(self._config))
                 self._started = Keyspan(engine)
             except KeyspanError as error:
                 self._started = error
