@@ -90,6 +90,10 @@ export const newPolicyId = (): string => iamId('ANPA', 17);
 export const newInstanceProfileId = (): string => iamId('AIPA', 17);
 /** the access key id of a user */
 export const newAccessKeyId = (): string => iamId('AKIA', 16);
+/** It tells the key of a test's own account from those that a user's seed gives to a root. */
+const TEST_ACCOUNT_KEY_PREFIX = 'AKIAKSPN';
+export const newTestAccountKeyId = (): string => iamId(TEST_ACCOUNT_KEY_PREFIX, 12);
+export const isTestAccountKeyId = (id: string): boolean => id.startsWith(TEST_ACCOUNT_KEY_PREFIX);
 /** It tells STS's keys from made-up ones and AWS's, even without their tokens. */
 const SESSION_KEY_PREFIX = 'ASIAKSPN';
 /** the access key id of a session */

@@ -20,7 +20,7 @@ import {
 } from '../installation/role-variables.js';
 import { parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
-import { isHsmId, newAccessKeyId, newSecretAccessKey } from '../core/ids.js';
+import { isHsmId, newSecretAccessKey, newTestAccountKeyId } from '../core/ids.js';
 import type { Home } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
 import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
@@ -294,7 +294,10 @@ export class Keyspan implements AsyncDisposable {
    */
   async account(): Promise<TestAccount> {
     const id = String(randomInt(1e11, 1e12));
-    const credentials = { accessKeyId: newAccessKeyId(), secretAccessKey: newSecretAccessKey() };
+    const credentials = {
+      accessKeyId: newTestAccountKeyId(),
+      secretAccessKey: newSecretAccessKey(),
+    };
     const accessKey = { id: credentials.accessKeyId, secret: credentials.secretAccessKey };
     await this.seed({ accounts: { [id]: { accessKeys: [accessKey] } } });
     await this.#test?.addAccount(id);

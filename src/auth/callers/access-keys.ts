@@ -26,6 +26,9 @@ export interface AccessKeyPair {
 /** The well-known access key of a new installation. */
 export const KNOWN_ACCESS_KEY: AccessKeyPair = { accessKeyId: 'test', secretAccessKey: 'test' };
 
+/** The `createdAt` of the root's built-in or configured key. All others have a real time. */
+const INITIAL_KEY_TIME = 0;
+
 /**
  * The access keys in the store. Each is encrypted as a whole. A cache of the decrypted keys keeps
  * lookups free of I/O.
@@ -110,6 +113,12 @@ export class StoredAccessKeys implements AsyncDisposable {
     return toKeyPair(key.value);
   }
 
+  /** Whether this is the key that the installation has given its root, and no seeded one. */
+  isInitial(id: string): boolean {
+    const key = this.stored(id)?.value;
+    return key?.principal.arn === this.#root && key.createdAt === INITIAL_KEY_TIME;
+  }
+
   #rootKeys(): { key: string; value: AccessKey; modRevision: number }[] {
     return this.#cache.entries().filter(({ value }) => value.principal.arn === this.#root);
   }
@@ -131,7 +140,7 @@ export class StoredAccessKeys implements AsyncDisposable {
         ...present
           .filter((one) => one.key !== key)
           .map((one) => ({ op: 'delete' as const, key: one.key })),
-        this.put({ id, secret, principal, active: true, createdAt: 0 }),
+        this.put({ id, secret, principal, active: true, createdAt: INITIAL_KEY_TIME }),
       ],
     };
     await this.#cache.waitFor(await this.#store.commit(part));

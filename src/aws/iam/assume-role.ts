@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { isTestAccountKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatArn, lastPart } from '../../core/arn.js';
 import type { Call } from '../../core/call.js';
@@ -14,6 +15,7 @@ import { cachedPolicy } from '../../auth/policies/policy-document.js';
 import type { StoredRole } from '../../auth/directory/principal-records.js';
 import { parsePrincipal, readPrincipal, type PrincipalSession } from '../../auth/principal.js';
 import { on, TAGS } from '../../auth/policies/service-authorization.js';
+import { isKitKeyId } from '../../auth/callers/role-keys.js';
 import type { SessionCredentials, Sessions } from '../../auth/callers/sessions.js';
 import {
   noteRecreated,
@@ -41,8 +43,8 @@ import * as field from './fields.js';
 export interface StsParts extends IamParts {
   readonly sessions: Sessions;
   /**
-   * whether an account root may assume roles. AWS forbids it, but it is needed with `--auth any`,
-   * where every caller is root
+   * whether an account root may assume roles with any key. AWS forbids it, but it is needed with
+   * `--auth any`, where every caller is root
    */
   readonly rootMayAssume: boolean;
 }
@@ -214,6 +216,16 @@ interface SessionRequest {
   readonly attributes: SessionAttributes;
 }
 
+const ROOT_REFUSAL =
+  'Roles may not be assumed by root accounts. Use the access key of an IAM user, or the one from ' +
+  'keyspan env or a test kit.';
+
+/** The keys that Keyspan hands out are a root's, but stand for the user or role of a real job. */
+function hasHandedOutKey({ directory }: StsParts, { credentials }: AwsCaller): boolean {
+  const id = credentials?.accessKeyId ?? '';
+  return directory.keys.isInitial(id) || isKitKeyId(id) || isTestAccountKeyId(id);
+}
+
 /**
  * Evaluates the trust policy, and also the caller's identity-based policies if the role is in
  * another account or trusts only the account. An unknown role gets the same error as one that the
@@ -227,8 +239,8 @@ function authorized(
   wanted: SessionRequest,
 ): StoredRole {
   const { principal } = caller;
-  if (principal.type === 'Account' && !parts.rootMayAssume) {
-    throw new DeniedError('AccessDeniedException', 'Roles may not be assumed by root accounts.');
+  if (principal.type === 'Account' && !parts.rootMayAssume && !hasHandedOutKey(parts, caller)) {
+    throw new DeniedError('AccessDeniedException', ROOT_REFUSAL);
   }
   const identity = parts.directory.of(principal);
   const { role, attributes } = wanted;

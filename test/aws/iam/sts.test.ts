@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { seedPrincipals } from '../../../src/auth/directory/seed.js';
 import { readPrincipal, type Principal } from '../../../src/auth/principal.js';
+import { newTestAccountKeyId } from '../../../src/core/ids.js';
 import {
   ACCOUNT,
   ALICE,
@@ -146,8 +148,8 @@ describe('AssumeRole', () => {
 
   test('is refused for the account root, for unknown roles, and with MFA', async () => {
     await role(trusting(ACCOUNT));
-    expect(await fixture.refused('AssumeRole', assume)).toBe(
-      'AccessDeniedException: Roles may not be assumed by root accounts.',
+    expect(await fixture.refused('AssumeRole', assume)).toMatch(
+      /^AccessDeniedException: Roles may not be assumed by root accounts\. .* an IAM user/,
     );
     const RoleArn = `${ROLE}s`;
     const missing = await fixture.refused('AssumeRole', { ...assume, RoleArn }, ALICE);
@@ -211,6 +213,21 @@ test.for([0, 301, 700, 4_096])('a token has the MinimumSessionTokenSize of %i', 
       await fixture.refused(action, { ...params, MinimumSessionTokenSize: 4_097 }, ALICE),
     ).toMatch(/^Validation/);
   }
+});
+
+test.each([
+  ['the built-in key', 'test', ROOT, ACCOUNT, /^assumed$/],
+  ["a kit's key", `AKIAKEYSPAN${ACCOUNT}KIT`, ROOT, ACCOUNT, /^assumed$/],
+  ["the key of a test's account", newTestAccountKeyId(), OTHER_ROOT, OTHER_ACCOUNT, /^assumed$/],
+  ['the built-in key, untrusted', 'test', ROOT, OTHER_ACCOUNT, /is not authorized/],
+  ['the built-in key, where only a user is trusted', 'test', ROOT, ALICE.arn, /is not authorized/],
+  ['a seeded key', 'AKIDROOT', ROOT, ACCOUNT, /by root accounts/],
+])('a root assumes a role with %s', async (_, key, root, trusted, expected) => {
+  const roots = [{ account: ACCOUNT, accessKeys: [{ id: 'AKIDROOT', secret: 'of-the-root' }] }];
+  await seedPrincipals(fixture.directory, { roots }, 1_900_000_000);
+  await role(trusting(trusted));
+  const assuming = fixture.call('AssumeRole', assume, root, key);
+  expect(await assuming.then(() => 'assumed', String)).toMatch(expected);
 });
 
 test('the account root may assume roles when any credentials are accepted', async () => {

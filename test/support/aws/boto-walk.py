@@ -62,7 +62,7 @@ seen["keys"] = len(pages("list_keys", "Keys"))
 metadata = kms.describe_key(KeyId=KEY)["KeyMetadata"]
 seen["created"] = type(metadata["CreationDate"]).__name__
 
-# a root assumes no role
+# on AWS, a root assumes no role
 user = {"aws_access_key_id": USER_KEY, "aws_secret_access_key": USER_SECRET}
 sts = boto3.client("sts", endpoint_url=ENDPOINT, **user)
 session = sts.assume_role(RoleArn=ROLE, RoleSessionName="boto")["Credentials"]

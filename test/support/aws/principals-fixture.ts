@@ -114,12 +114,18 @@ export class PrincipalsFixture implements AsyncDisposable {
   }
 
   /** Sends one request to IAM, or to STS if it is an STS action. */
-  async call(action: string, params: object = {}, principal = ROOT): Promise<ResponseFields> {
+  async call(
+    action: string,
+    params: object = {},
+    principal = ROOT,
+    accessKeyId?: string,
+  ): Promise<ResponseFields> {
     const isSts = /^(AssumeRole|GetCallerIdentity|GetSessionToken|GetAccessKeyInfo)$/.test(action);
     const caller: AwsCaller = {
       principal,
       region: 'us-east-1',
       origin: { sourceIp: '127.0.0.1', isSecure: false },
+      ...(accessKeyId !== undefined && { credentials: { accessKeyId } }),
     };
     const service = isSts ? this.#sts : this.#iam;
     const call = { requestId: newRequestId(), deadline: deadlineIn(30_000) };

@@ -27,7 +27,7 @@ interface RoleParts {
   readonly isEphemeral: boolean;
 }
 
-/** The role as which `keyspan permissions` learns. A root could not assume other roles. */
+/** The role as which `keyspan permissions` learns. On AWS, a root cannot assume roles. */
 const LEARNER = 'keyspan-permissions';
 
 const TWO_ROLES =
