@@ -21,6 +21,8 @@ export interface CredentialAttributes {
   /** the source identity of the session, as given to STS */
   readonly sourceIdentity?: string | undefined;
   readonly isMfaAuthenticated?: boolean | undefined;
+  /** whether `--auth any` has accepted the access key; not recorded */
+  readonly isUnverified?: boolean | undefined;
 }
 
 /** The caller, the region, and the origin of the request. */

@@ -179,6 +179,7 @@ export const ERRORS = {
   StoreUnavailable: 'etcd did not answer within the deadline; nothing was changed',
   StoreVersion: 'the store was written by a newer version of Keyspan',
   // the installation
+  KeyspanAccountBypassed: 'a test has an account of its own, but ran in the shared one',
   KeyspanBackupRefused: 'the backup is truncated, altered, or encrypted with another key',
   KeyspanConfig: 'the configuration or the home cannot be used',
   KeyspanConnection: 'the connection failed or was lost',

@@ -57,8 +57,8 @@ function watchTests(events: Events): RunningTests {
   const tests = new RunningTests();
   events.watchCalls({
     noteArrival: (requestId, socket) => tests.noteArrival(requestId, socket),
-    noteRequest: ({ caller, door }) => {
-      if (door !== 'seed') tests.noteAccount(caller.principal.account);
+    noteRequest: (event) => {
+      if (event.door !== 'seed') tests.noteRequest(event);
     },
   });
   events.watchFailures((record, event) => {

@@ -371,6 +371,7 @@ export class Keyspan implements AsyncDisposable {
    * need not have fired. In Jest's `afterEach`, `stop` finds this out by itself
    * @throws KeyspanError KeyspanFaultNotFired if a test's fault never fired. The test has then
    * ended all the same
+   * @throws KeyspanError KeyspanAccountBypassed if a test has left its `account` for the shared one
    */
   async stop(outcome: { readonly passed?: boolean | undefined } = {}): Promise<void> {
     const passed = outcome.passed !== false && !this.#jest?.hasFailed;

@@ -9,6 +9,7 @@ import { explainFailure, formatFailure, type FailedRequest } from '../terminal/f
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
 import { warnOnce } from '../terminal/warn-once.js';
+import { describeStray, requireOwnAccount } from './own-account.js';
 import { readRealTime } from './real-time.js';
 import { RequiredFaults } from './required-faults.js';
 import { Turn, type Waiter } from './turn.js';
@@ -59,6 +60,7 @@ export class TestScope {
   #claim: Promise<{ othersWait: boolean }> | undefined;
   /** the claim's wait, which runs on the test's own time */
   readonly #turn: Turn;
+  #hasAccount = false;
   #hasEnded = false;
 
   private constructor(home: Home, runner: Runner, id: number, test: NamedTest) {
@@ -133,8 +135,8 @@ export class TestScope {
 
   /** An AWS client keeps the credentials of its first request, even if the variables change. */
   async warnIfAccountIsIdle(account: string): Promise<void> {
-    const { idleAccounts } = await callOperator(this.#home, 'TestRefusals', { id: this.id });
-    if (!idleAccounts?.includes(account)) return;
+    const { idleAccounts, stray } = await callOperator(this.#home, 'TestRefusals', { id: this.id });
+    if (stray || !idleAccounts?.includes(account)) return;
     this.warn(
       line`Warning: no request has used the empty account of ${this.name}. A client that was ` +
         'used before keeps its old credentials, so create the client inside the test.',
@@ -143,6 +145,7 @@ export class TestScope {
 
   async addAccount(account: string): Promise<void> {
     await callOperator(this.#home, 'TestAccount', { id: this.id, account });
+    this.#hasAccount = true;
   }
 
   /**
@@ -156,17 +159,20 @@ export class TestScope {
     ]);
     const entries = this.#formatRefusals(refusals, calls);
     const heading = entries.length > 0 ? [line`Keyspan refused during ${subject}:`] : [];
-    return [...this.#blameOtherTests(refusals), ...heading, ...entries].join('\n');
+    const stray = refusals.stray ? [describeStray(refusals.stray, this.name)] : [];
+    return [...this.#blameOtherTests(refusals), ...stray, ...heading, ...entries].join('\n');
   }
 
   /**
-   * A test that has passed so far must also have had its faults.
+   * A test that has passed so far must also have stayed in its account, and had its faults.
    * @throws the first error, after it has undone all that it can
    */
   async end({ passed }: { readonly passed: boolean }): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     const errors: unknown[] = [];
+    if (passed && this.#hasAccount)
+      await this.#requireOwnAccount().catch((error: unknown) => errors.push(error));
     if (passed)
       await this.requiredFaults.requireFired().catch((error: unknown) => errors.push(error));
     const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });
@@ -175,6 +181,11 @@ export class TestScope {
       await undo().catch((error: unknown) => errors.push(error));
     }
     if (errors.length > 0) throw errors[0];
+  }
+
+  async #requireOwnAccount(): Promise<void> {
+    const { stray } = await callOperator(this.#home, 'TestRefusals', { id: this.id });
+    requireOwnAccount(stray, this);
   }
 
   async #awaitClaim(): Promise<{ othersWait: boolean }> {

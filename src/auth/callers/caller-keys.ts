@@ -106,7 +106,7 @@ export class PermissiveKeys extends CallerKeys {
 
   /** @throws UnrecognizedClientException for a key of STS, whose program expects a role's limits */
   unknownKey(id: string): AccessKey {
-    const key = this.#findSubstitute(id);
+    const key: AccessKey = { ...this.#findSubstitute(id), isUnverified: true };
     if (!isSessionKeyId(id)) return key;
     if (this.#requiresToken) throw new SessionTokenError(WITHOUT_SESSION, key.principal);
     return { ...key, breach: WITHOUT_SESSION };

@@ -25,6 +25,8 @@ export interface AccessKey extends SigningKey {
   readonly principal: Principal;
   /** the rule that a request breaks by the way in which it has presented this key */
   readonly breach?: RuleBreach;
+  /** set if `--auth any` has accepted the key without a look at the signature */
+  readonly isUnverified?: true;
 }
 
 /** A stored long-term credential. */

@@ -27,12 +27,12 @@ export interface AwsCaller {
 }
 
 export function toAwsCaller(
-  { id: accessKeyId, principal, breach }: AccessKey,
+  { id: accessKeyId, principal, breach, isUnverified }: AccessKey,
   region: string,
   origin: RequestOrigin,
 ): AwsCaller {
   const { issuedAtMs, sourceIdentity } = principal.session ?? {};
-  const credentials = { accessKeyId, issuedAtMs, sourceIdentity };
+  const credentials = { accessKeyId, issuedAtMs, sourceIdentity, isUnverified };
   return { principal, region, origin, credentials, breach };
 }
 

@@ -74,6 +74,7 @@ export const TEST_ACTIONS = {
       readonly sharesProcess?: boolean;
       /** the test's own accounts that have sent no request */
       readonly idleAccounts?: readonly string[];
+      readonly stray?: StrayRequest | undefined;
       /** a test whose worker has died, so that nobody has undone its disturbances */
       readonly abandoned?: string | undefined;
     }>(),
@@ -106,6 +107,17 @@ export interface TestRefusal {
   readonly record: string;
   /** whether another test may have sent the request */
   readonly isShared: boolean;
+}
+
+/** A request that `--auth any` has run outside the account that a test has asked for. */
+export interface StrayRequest {
+  /** such as `kms:Encrypt` */
+  readonly action: string;
+  readonly accessKeyId: string;
+  /** where it has run instead */
+  readonly account: string;
+  /** false if another test may have sent it */
+  readonly isCertain: boolean;
 }
 
 /** A process that runs tests, or one of its threads if the runner's workers are threads. */

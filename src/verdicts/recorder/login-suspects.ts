@@ -80,7 +80,7 @@ function findSendingWorker(sender: Sender, tests: readonly Test[]): Test[] | und
 }
 
 /** Lists a process and its ancestors, nearest first. */
-function listAncestry(first: number | undefined): number[] {
+export function listAncestry(first: number | undefined): number[] {
   const pids: number[] = [];
   // The daemon owns the connections that it tunnels, and one of the workers may have started it.
   // Process 1 adopts the children of all workers.

@@ -22,6 +22,7 @@ import {
 import { LoginSuspects } from './login-suspects.js';
 import { PendingRestores } from './pending-restores.js';
 import { findSocketOwner } from './socket-owner.js';
+import { StrayRequests, type AnsweredRequest } from './stray-requests.js';
 
 interface NewTest extends Worker {
   readonly name: string;
@@ -72,12 +73,13 @@ const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
  */
 export class RunningTests implements RestoreGuard {
   readonly #tests = new Map<number, RunningTest>();
-  /** the connections of recent requests. Only a failure or a finding looks up their process */
+  /** the connections of recent requests. Their process is looked up only when it matters */
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
   /** the accounts of running tests that have sent no request so far */
   readonly #idleAccounts = new Set<string>();
   readonly #restores = new PendingRestores();
   readonly #suspects = new LoginSuspects();
+  readonly #strays = new StrayRequests();
   /** the warnings that dead workers could not show */
   readonly #warnings: string[] = [];
   /** the last test whose worker died during its claim, without saying what to undo */
@@ -113,11 +115,14 @@ export class RunningTests implements RestoreGuard {
   }
 
   noteArrival(requestId: string, socket: ClientSocket): void {
-    if (this.#tests.size > 1) this.#sockets.set(requestId, socket);
+    if (this.#tests.size > 0) this.#sockets.set(requestId, socket);
   }
 
-  noteAccount(account: string): void {
-    if (this.#idleAccounts.size > 0) this.#idleAccounts.delete(account);
+  noteRequest(request: AnsweredRequest): void {
+    const { principal, credentials } = request.caller;
+    if (this.#idleAccounts.size > 0) this.#idleAccounts.delete(principal.account);
+    const socket = credentials?.isUnverified && this.#sockets.get(request.requestId);
+    if (socket) this.#strays.note(request, socket, this.#all());
   }
 
   /** @param record the audit record of a failed request, as JSON */
@@ -192,6 +197,7 @@ export class RunningTests implements RestoreGuard {
           otherPids: [...otherPids],
           sharesProcess,
           idleAccounts: [...accounts].filter((account) => this.#idleAccounts.has(account)),
+          stray: this.#strays.find(this.#require(id), this.#idleAccounts),
           abandoned: this.#abandoned,
         };
       },

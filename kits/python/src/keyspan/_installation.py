@@ -254,7 +254,8 @@ class Keyspan:
     def close(self, *, passed: bool = True) -> None:
         """Ends the test, or else leaves the installation, which stops if nothing else uses it.
 
-        If the test has `passed`, this raises KeyspanError for a fault that never fired.
+        If the test has `passed`, this raises KeyspanError for a fault that never fired, and for
+        made-up credentials that have bypassed the test's account.
         """
         __tracebackhide__ = True
         if self._test is None:

@@ -93,7 +93,7 @@ class _Run:
         try:
             test.close(passed=was_called and all(report.passed for report in self._reports))
         except KeyspanError as error:
-            if error.code != "KeyspanFaultNotFired":
+            if error.code not in ("KeyspanFaultNotFired", "KeyspanAccountBypassed"):
                 raise
             # wider fixtures may still have to be torn down
             self._idle_faults = str(error)

@@ -1,0 +1,34 @@
+// A test that has left its own account may have passed with the keys of an earlier test.
+import { KeyspanError } from '../core/errors.js';
+import { line } from '../core/text/printable-text.js';
+import type { StrayRequest } from '../protocol/keyspan/test-actions.js';
+
+const REMEDY =
+  "Remove the suite's own credentials, and create clients after the account. For moto's " +
+  'mock_aws, pass config={"core": {"mock_credentials": False}}.';
+
+export function describeStray(stray: StrayRequest, test: string): string {
+  const { action, accessKeyId, account, isCertain } = stray;
+  const request =
+    line`${action} with the access key "${accessKeyId}", ` +
+    line`which --auth any runs in the shared account ${account}`;
+  const cause = isCertain
+    ? line`${test} has an empty account of its own, but sent ` + request
+    : line`no request has used the empty account of ${test}, and it or a parallel test sent ` +
+      request;
+  return `${isCertain ? '' : 'Warning: '}${cause}. ${REMEDY}`;
+}
+
+/**
+ * Only warns if the request may be another test's.
+ * @throws KeyspanError KeyspanAccountBypassed
+ */
+export function requireOwnAccount(
+  stray: StrayRequest | undefined,
+  test: { readonly name: string; warn(warning: string): void },
+): void {
+  if (!stray) return;
+  const text = describeStray(stray, test.name);
+  if (stray.isCertain) throw new KeyspanError('KeyspanAccountBypassed', text);
+  test.warn(text);
+}

@@ -1,0 +1,99 @@
+// With `--auth any`, a made-up access key acts in the shared account. A test that has asked for an
+// empty account would then find the keys of earlier tests, and pass with them.
+import type { ApiCallEvent } from '../../audit/api-call.js';
+import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
+import { openSocketLookup } from '../../auth/client-end.js';
+import type { ClientSocket } from '../../core/faults/application-faults.js';
+import { LIMITS } from '../../core/limits.js';
+import {
+  isSameWorker,
+  readWorkerTag,
+  type StrayRequest,
+  type Worker,
+} from '../../protocol/keyspan/test-actions.js';
+import { listAncestry } from './login-suspects.js';
+import { findSocketOwner } from './socket-owner.js';
+
+interface Test extends Worker {
+  readonly name: string;
+  readonly isGroup: boolean;
+  readonly accounts: ReadonlySet<string>;
+  /** the other processes that have run tests meanwhile */
+  readonly otherPids: ReadonlySet<number>;
+}
+
+export type AnsweredRequest = Pick<ApiCallEvent, 'requestId' | 'service' | 'action' | 'caller'>;
+
+interface Suspects {
+  readonly tests: readonly Test[];
+  /** whether the request cannot be from a worker that has none of these tests */
+  readonly isWorkerKnown: boolean;
+}
+
+/** The requests with an unverified access key that may have bypassed a test's own account. */
+export class StrayRequests {
+  /** the most telling request of each test */
+  readonly #strays = new WeakMap<Test, StrayRequest>();
+
+  /** @param request one whose access key was not verified */
+  note(request: AnsweredRequest, socket: ClientSocket, running: readonly Test[]): void {
+    const { principal, credentials, origin } = request.caller;
+    if (running.every(({ accounts }) => accounts.size === 0)) return;
+    // an access key of twelve digits names its account
+    if (running.some(({ accounts }) => accounts.has(principal.account))) return;
+    const accessKeyId = (credentials?.accessKeyId ?? '').slice(0, LIMITS.audit_text_max_chars);
+    const action = `${request.service}:${request.action}`;
+    const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);
+    for (const test of tests) {
+      const isCertain = isWorkerKnown && tests.every((other) => runsWith(test, other));
+      const stray = { action, accessKeyId, account: principal.account, isCertain };
+      const known = this.#strays.get(test);
+      if (test.accounts.size > 0 && (!known || rank(stray) > rank(known)))
+        this.#strays.set(test, stray);
+    }
+  }
+
+  /** @param idle the accounts that have sent no request */
+  find(test: Test, idle: ReadonlySet<string>): StrayRequest | undefined {
+    const stray = this.#strays.get(test);
+    if (!stray || isProof(stray)) return stray;
+    return test.accounts.isSubsetOf(idle) ? stray : undefined;
+  }
+}
+
+/** A test may also use the shared account on purpose, with the built-in key of a kit's client. */
+const isProof = ({ isCertain, accessKeyId }: StrayRequest): boolean =>
+  isCertain && accessKeyId !== KNOWN_ACCESS_KEY.accessKeyId;
+
+const rank = (stray: StrayRequest): number => Number(stray.isCertain) + Number(isProof(stray));
+
+/** Go names a subtest after its parent, whose account it may use. */
+const isInside = (test: Test, outer: Test): boolean => test.name.startsWith(`${outer.name}/`);
+
+/** Whether the other test is this one, a part of it, or waits for it. */
+const runsWith = (test: Test, other: Test): boolean =>
+  other === test ||
+  (isSameWorker(test, other) && (other.isGroup || isInside(test, other) || isInside(other, test)));
+
+/** It looks even if only one test runs, because a parallel test need not have told the daemon. */
+function findSuspects(
+  socket: ClientSocket,
+  userAgent: string | undefined,
+  running: readonly Test[],
+): Suspects {
+  const tagged = readWorkerTag(userAgent);
+  if (tagged) {
+    return { tests: running.filter((test) => isSameWorker(test, tagged)), isWorkerKnown: true };
+  }
+  void openSocketLookup();
+  const ancestry = listAncestry(findSocketOwner(socket)?.program);
+  // the system does not name the process of a container, and macOS names none
+  if (ancestry.length === 0) {
+    return { tests: running, isWorkerKnown: running.every((test) => test.otherPids.size === 0) };
+  }
+  const worker = ancestry.find((pid) => running.some((test) => test.pid === pid));
+  // any test may have called a server that no worker has started
+  if (worker === undefined) return { tests: running, isWorkerKnown: false };
+  const tests = running.filter(({ pid }) => pid === worker);
+  return { tests, isWorkerKnown: tests.every(({ thread }) => thread === undefined) };
+}

@@ -1,0 +1,90 @@
+import { once } from 'node:events';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
+import { spawn } from 'node:child_process';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parsePrincipal } from '../../../src/auth/principal.js';
+import { formatWorkerTag } from '../../../src/protocol/keyspan/test-actions.js';
+import { RunningTests } from '../../../src/verdicts/recorder/running-tests.js';
+
+const SHARED = '123456789012';
+const OWN = '111122223333';
+
+const server = createServer();
+let child: ReturnType<typeof spawn>;
+/** from a child of this process */
+let local: Socket;
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  child = spawn(process.execPath, ['-e', `require('node:net').connect(${port}, '127.0.0.1')`]);
+  [local] = (await once(server, 'connection')) as [Socket];
+});
+afterAll(() => {
+  child.kill();
+  local.destroy();
+  server.close();
+});
+
+interface Sent {
+  readonly key?: string;
+  readonly account?: string;
+  readonly isVerified?: boolean;
+  /** whether the system does not name its process */
+  readonly isRemote?: boolean;
+  readonly thread?: number;
+}
+
+/** @param workers the first has an account. One without `pid` is the sender's process */
+async function judge(workers: readonly object[], requests: readonly Sent[]): Promise<string> {
+  const tests = new RunningTests();
+  const handlers = tests.handlers();
+  const common = { name: 'a', pid: child.pid, owner: process.pid, isGroup: false };
+  const own = await handlers.TestBegin({ ...common, ...workers[0] });
+  for (const other of workers.slice(1))
+    await handlers.TestBegin({ ...common, name: 'b', ...other });
+  await handlers.TestAccount({ ...own, account: OWN });
+  for (const { key = 'testing', account = SHARED, isVerified, isRemote, thread } of requests) {
+    tests.noteArrival('id', isRemote ? {} : local);
+    const caller = {
+      principal: parsePrincipal(`arn:aws:iam::${account}:root`),
+      region: 'us-east-1',
+      credentials: { accessKeyId: key, isUnverified: !isVerified },
+      origin: { userAgent: thread && `app/${formatWorkerTag({ pid: child.pid, thread })}` },
+    };
+    tests.noteRequest({ requestId: 'id', service: 'kms', action: 'Encrypt', caller });
+  }
+  const { stray } = await handlers.TestRefusals(own);
+  if (!stray) return 'passes';
+  return stray.isCertain ? 'fails' : 'warns';
+}
+
+const IN_ACCOUNT = { account: OWN, isVerified: true };
+const BUILT_IN = { key: 'test' };
+const REMOTE = { isRemote: true };
+const ELSEWHERE = { pid: 1 };
+const THREADS = [{ thread: 1 }, { thread: 2 }];
+
+test.runIf(process.platform === 'linux').each([
+  ['a made-up key', 'fails', [{}], [{}]],
+  ['a made-up key beside its own', 'fails', [{}], [IN_ACCOUNT, BUILT_IN, {}, BUILT_IN]],
+  ['a made-up key that names its account', 'passes', [{}], [{ key: OWN, account: OWN }]],
+  ['a verified key', 'passes', [{}], [{ isVerified: true }]],
+  ['only the built-in key', 'fails', [{}], [BUILT_IN]],
+  ['the built-in key beside its own', 'passes', [{}], [BUILT_IN, IN_ACCOUNT]],
+  ['its request beside another worker', 'fails', [{}, ELSEWHERE], [{}]],
+  ["another worker's request", 'passes', [ELSEWHERE, {}], [{}]],
+  ['the request of a process without a test', 'warns', [ELSEWHERE], [{}]],
+  ["its thread's request", 'fails', THREADS, [{ thread: 1 }]],
+  ["another thread's request", 'passes', THREADS, [{ thread: 2 }]],
+  ["an unknown thread's request", 'warns', [{ thread: 1 }], [{}]],
+  ['a concurrent test', 'warns', [{}, {}], [{}]],
+  ['a concurrent test and a used account', 'passes', [{}, {}], [{}, IN_ACCOUNT]],
+  ["another class's set-up", 'warns', [{}, { isSetUp: true }], [{}]],
+  ['parallel subtests', 'fails', [{}, { name: 'a/1' }, { name: 'a/2' }], [{}]],
+  ['a parent', 'fails', [{ name: 'b/1' }, {}], [{}]],
+  ['a parallel sibling', 'warns', [{ name: 'b/1' }, {}, { name: 'b/2' }], [{}]],
+  ["a container's request", 'fails', [{}], [REMOTE]],
+  ["a container's request beside another worker", 'warns', [{}, ELSEWHERE], [REMOTE]],
+])('with %s, a test that has an account %s', async (_, expected, workers, requests) => {
+  expect(await judge(workers, requests)).toBe(expected);
+});
