@@ -9,14 +9,12 @@ const REMEDY =
 
 export function describeStray(stray: StrayRequest, test: string): string {
   const { action, accessKeyId, account, isCertain } = stray;
-  const request =
-    line`${action} with the access key "${accessKeyId}", ` +
-    line`which --auth any runs in the shared account ${account}`;
-  const cause = isCertain
-    ? line`${test} has an empty account of its own, but sent ` + request
-    : line`no request has used the empty account of ${test}, and it or a parallel test sent ` +
-      request;
-  return `${isCertain ? '' : 'Warning: '}${cause}. ${REMEDY}`;
+  const subject = isCertain
+    ? line`${test} has an empty account of its own, but`
+    : line`Warning: no request has used the empty account of ${test}, and it or a parallel test`;
+  const key = accessKeyId === undefined ? 'no access key' : line`the access key "${accessKeyId}"`;
+  const effect = `With --auth any, that acts in the shared account ${account}.`;
+  return `${subject} sent ${action} with ${key}. ${effect} ${REMEDY}`;
 }
 
 /**

@@ -8,7 +8,7 @@ import { outputIn } from '../support/programs/installed-project.js';
 
 let keyspan: Keyspan;
 beforeAll(async () => {
-  keyspan = await startKeyspan({ hsms: 1 });
+  keyspan = await startKeyspan({ hsms: 1, auth: 'any' });
 });
 afterAll(() => keyspan.stop());
 
@@ -48,6 +48,23 @@ test("a refusal is marked if it may be another worker's", async () => {
   const entries = (await own.refusals()).split(/\n {2}(?! )/).slice(1);
   const marks = entries.map((entry) => entry.includes('another worker'));
   expect(marks).toEqual([false, false, process.platform !== 'linux', true]);
+});
+
+test('a test fails if its made-up credentials bypass its own account', async () => {
+  const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };
+  const madeUp = new KMS({ ...keyspan.aws, credentials });
+  const own = await keyspan.beginTest('own');
+  await madeUp.listAliases({});
+  await new KMS((await own.account()).aws).listKeys({});
+  await new KMS(own.aws).listKeys({});
+  expect(await own.refusals()).toBe('');
+  await madeUp.listKeys({});
+  const cause = /^own has an empty account .* kms:ListKeys with the access key "testing"/;
+  expect(await own.refusals()).toMatch(cause);
+  await expect(own.stop()).rejects.toMatchObject({
+    code: 'KeyspanAccountBypassed',
+    message: expect.stringMatching(cause),
+  });
 });
 
 test('a group of tests keeps other workers waiting only when it has disturbed them', async () => {

@@ -18,6 +18,8 @@ import {
   startKeyspan,
   type Keyspan,
 } from '../../src/testing/testing.js';
+import { trusting } from '../support/aws/principals-fixture.js';
+import { query } from '../support/aws/query-client.js';
 import { RunningCommand, RunDirectory } from '../support/daemon/run-directory.js';
 
 const KEY = '1234abcd-12ab-34cd-56ef-1234567890ab';
@@ -122,6 +124,19 @@ test('accounts see only their own keys', async () => {
   expect(arns).toEqual(arns.map(() => expect.stringContaining(':own:key/') as unknown));
   const client = await keyspan.client(accounts[0]?.aws.credentials);
   expect((await client.kms.listKeys()).Keys).toHaveLength(1);
+});
+
+test("the built-in key and an account's key assume a role that trusts their account", async () => {
+  for (const { id, aws } of [
+    { id: keyspan.accountId, aws: keyspan.aws },
+    await keyspan.account(),
+  ]) {
+    const trust = JSON.parse(trusting(id)) as object;
+    await keyspan.seed({ accounts: { [id]: { roles: [{ name: 'job', trust }] } } });
+    const params = { RoleArn: `arn:aws:iam::${id}:role/job`, RoleSessionName: 'test' };
+    const answer = await query(aws.endpoint, 'sts', 'AssumeRole', params, aws.credentials);
+    expect(answer.one('Arn')).toContain(':assumed-role/job/test');
+  }
 });
 
 test('a global setup shares its cluster with child processes, and restores the environment', async () => {

@@ -113,7 +113,8 @@ export interface TestRefusal {
 export interface StrayRequest {
   /** such as `kms:Encrypt` */
   readonly action: string;
-  readonly accessKeyId: string;
+  /** absent if the request was not signed */
+  readonly accessKeyId?: string | undefined;
   /** where it has run instead */
   readonly account: string;
   /** false if another test may have sent it */

@@ -2,6 +2,7 @@
 // empty account would then find the keys of earlier tests, and pass with them.
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
+import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import { openSocketLookup } from '../../auth/client-end.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { LIMITS } from '../../core/limits.js';
@@ -41,7 +42,8 @@ export class StrayRequests {
     if (running.every(({ accounts }) => accounts.size === 0)) return;
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
-    const accessKeyId = (credentials?.accessKeyId ?? '').slice(0, LIMITS.audit_text_max_chars);
+    const id = credentials?.accessKeyId;
+    const accessKeyId = id === UNSIGNED ? undefined : id?.slice(0, LIMITS.audit_text_max_chars);
     const action = `${request.service}:${request.action}`;
     const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);
     for (const test of tests) {
