@@ -106,7 +106,7 @@ export class PermissiveKeys extends CallerKeys {
 
   /** @throws UnrecognizedClientException for a key of STS, whose program expects a role's limits */
   unknownKey(id: string): AccessKey {
-    const key: AccessKey = { ...this.#findSubstitute(id), isUnverified: true };
+    const key = this.#findSubstitute(id);
     if (!isSessionKeyId(id)) return key;
     if (this.#requiresToken) throw new SessionTokenError(WITHOUT_SESSION, key.principal);
     return { ...key, breach: WITHOUT_SESSION };
@@ -114,13 +114,13 @@ export class PermissiveKeys extends CallerKeys {
 
   #findSubstitute(id: string): AccessKey {
     const builtIn = id === KNOWN_ACCESS_KEY.accessKeyId && super.find(id);
-    if (builtIn) return builtIn;
+    if (builtIn) return { ...builtIn, isUnverified: true };
     const role = this.findRunningRole();
-    if (role) return { id, secret: new Uint8Array(), principal: role };
+    if (role) return { id, secret: new Uint8Array(), principal: role, isUnverified: true };
     return this.#unknownKeys.getOrCreate(id, () => {
       const namesAccount = isAccount(id) && !this.#isSingleAccount;
       const principal = parsePrincipal(rootArn(namesAccount ? id : this.#account));
-      return { id, secret: new Uint8Array(), principal };
+      return { id, secret: new Uint8Array(), principal, isUnverified: true };
     });
   }
 }

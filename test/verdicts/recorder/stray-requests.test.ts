@@ -1,3 +1,4 @@
+// @module-tag linux
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { spawn } from 'node:child_process';
@@ -64,7 +65,7 @@ const REMOTE = { isRemote: true };
 const ELSEWHERE = { pid: 1 };
 const THREADS = [{ thread: 1 }, { thread: 2 }];
 
-test.runIf(process.platform === 'linux').each([
+test.for([
   ['a made-up key', 'fails', [{}], [{}]],
   ['a made-up key beside its own', 'fails', [{}], [IN_ACCOUNT, BUILT_IN, {}, BUILT_IN]],
   ['a made-up key that names its account', 'passes', [{}], [{ key: OWN, account: OWN }]],
@@ -85,6 +86,6 @@ test.runIf(process.platform === 'linux').each([
   ['a parallel sibling', 'warns', [{ name: 'b/1' }, {}, { name: 'b/2' }], [{}]],
   ["a container's request", 'fails', [{}], [REMOTE]],
   ["a container's request beside another worker", 'warns', [{}, ELSEWHERE], [REMOTE]],
-])('with %s, a test that has an account %s', async (_, expected, workers, requests) => {
+] as const)('with %s, a test that has an account %s', async ([, expected, workers, requests]) => {
   expect(await judge(workers, requests)).toBe(expected);
 });
