@@ -114,13 +114,13 @@ export class PermissiveKeys extends CallerKeys {
 
   #findSubstitute(id: string): AccessKey {
     const builtIn = id === KNOWN_ACCESS_KEY.accessKeyId && super.find(id);
-    if (builtIn) return builtIn;
+    if (builtIn) return { ...builtIn, isUnverified: true };
     const role = this.findRunningRole();
-    if (role) return { id, secret: new Uint8Array(), principal: role };
+    if (role) return { id, secret: new Uint8Array(), principal: role, isUnverified: true };
     return this.#unknownKeys.getOrCreate(id, () => {
       const namesAccount = isAccount(id) && !this.#isSingleAccount;
       const principal = parsePrincipal(rootArn(namesAccount ? id : this.#account));
-      return { id, secret: new Uint8Array(), principal };
+      return { id, secret: new Uint8Array(), principal, isUnverified: true };
     });
   }
 }
