@@ -12,6 +12,7 @@ import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
+import type { SignatureFault } from '../protocol/aws/credential-advice.js';
 
 /** What the endpoint knows about the caller's credentials. */
 export interface CredentialAttributes {
@@ -357,6 +358,7 @@ export interface RefusedCall {
   readonly message?: string | undefined;
   /** what AWS's message does not say */
   readonly reason?: string | undefined;
+  readonly fault?: SignatureFault | undefined;
 }
 
 /** Builds the record of a call by an unidentified caller, without its closing brace. */

@@ -129,6 +129,8 @@ export interface ConsoleEvent extends OperatorEvent {
 /** A violation of one of AWS's rules that no `ApiCallEvent` carries. */
 export interface BreachEvent {
   readonly breach: RuleBreach;
+  /** whether the request was refused for it */
+  readonly wasEnforced?: true;
   readonly action: string;
   readonly caller: string;
   readonly requestId: string;

@@ -95,6 +95,9 @@ const SESSION_KEY_PREFIX = 'ASIAKSPN';
 /** the access key id of a session */
 export const newSessionKeyId = (): string => iamId(SESSION_KEY_PREFIX, 12);
 export const isSessionKeyId = (id: string): boolean => id.startsWith(SESSION_KEY_PREFIX);
+/** Whether an id has the form of those that differ in every run. AWS's examples have it too. */
+export const isGeneratedKeyId = (id: string): boolean =>
+  /^A[KS]IA(?:[A-Z2-7]{16}|KEYSPAN\w+)$/.test(id) && !id.endsWith('EXAMPLE');
 /** The access key id of an external key store: 20 to 30 characters of [A-Z2-7]. */
 export const newXksAccessKeyId = (): string => base32(26).toUpperCase();
 /** 40 base64 characters, like AWS's secret access keys */

@@ -16,7 +16,7 @@ import { readSettings, type Source, type Sources } from '../settings/read-settin
 import { ALL_SETTINGS, nameVariable, SETTINGS, type Settings } from '../settings/settings.js';
 import { exportedBackup, type ExportedBackup } from '../protocol/keyspan/repair-actions.js';
 import { isFreshCopy } from '../home/home-processes.js';
-import { CHECK_OPTIONS, chooseCheckDefaults } from './check-defaults.js';
+import { chooseCheckDefaults, WAITS_BY_DEFAULT } from './check-defaults.js';
 
 /** The settings (src/settings/settings.ts), and the home that they apply to. */
 export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAccessKey'> {
@@ -87,6 +87,8 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...others,
     ...splitAccount(settings),
     ...given,
+    // a stand-in accepts every violation, like the emulator that it replaces
+    enforce: settings.enforce ?? (settings.standIn === undefined ? undefined : false),
     ...chooseCheckDefaults(settings, sources, values),
     home,
     isCopy: isFreshCopy(home),
@@ -147,7 +149,7 @@ function parseArguments(argv: readonly string[]): Record<string, unknown> {
   for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'has-mode']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key', ...CHECK_OPTIONS]) {
+  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key', WAITS_BY_DEFAULT]) {
     options[long] = { type: 'boolean' };
   }
   for (const { long, type, negatedHelp } of FLAGS) {

@@ -46,11 +46,6 @@ export interface EphemeralOptions extends StartOptions, ProjectOptions {
   /** @internal */
   readonly inheritance?: Inheritance;
   /**
-   * whether it is the installation of `keyspan check`
-   * @internal
-   */
-  readonly isChecked?: boolean;
-  /**
    * requires waits unless a setting says otherwise. Unlike a flag, it gives way to a time scale
    * @internal
    */
@@ -119,7 +114,7 @@ export class EphemeralInstallation implements AsyncDisposable {
    * @throws KeyspanError the daemon's; nothing but the logs is left after `stop`
    */
   async start(
-    { projectSettings, inheritance, isChecked, waitsByDefault, ...given }: EphemeralOptions,
+    { projectSettings, inheritance, waitsByDefault, ...given }: EphemeralOptions,
     opened?: DaemonFile,
   ): Promise<InstallationStatus> {
     using own = opened ? undefined : openSeed(given);
@@ -143,7 +138,6 @@ export class EphemeralInstallation implements AsyncDisposable {
       lock,
       args: [
         ...(file ? ['--settings', file.path] : []),
-        ...(isChecked ? ['--checked'] : []),
         ...(waitsByDefault ? ['--waits-by-default'] : []),
       ],
     };

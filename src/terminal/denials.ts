@@ -10,7 +10,10 @@ import type { DenialExplanation } from '../protocol/aws/policy-explanation.js';
 export interface DeniedEntry {
   readonly errorCode?: unknown;
   readonly errorMessage?: unknown;
-  readonly additionalEventData?: { readonly denial?: DenialExplanation } | null;
+  readonly additionalEventData?: {
+    readonly denial?: DenialExplanation;
+    readonly reason?: string;
+  } | null;
   readonly code?: unknown;
   readonly denial?: DenialExplanation;
 }
@@ -24,17 +27,19 @@ export const isDenied = (entry: DeniedEntry): boolean => mentionsDenial(getCode(
 
 /**
  * The lines that say why a request failed and, for a denial, what would allow it. `needsAdvice`
- * selects the error codes that get the advice on credentials.
+ * selects the error codes that get the advice on credentials, unless the record has its own reason.
  */
 export function explainEntry(entry: DeniedEntry, needsAdvice = lacksKnownKey): string[] {
   const denial = entry.additionalEventData?.denial ?? entry.denial;
   if (denial) return formatDenial(denial);
   const message = typeof entry.errorMessage === 'string' ? [printable(entry.errorMessage)] : [];
   if (!isDenied(entry)) return message;
-  const advice = lacksPermission(getCode(entry))
-    ? 'This record does not say which statement would allow it.'
-    : 'No statement can allow this request, because its credentials were refused.';
-  return [...message, advice, ...(needsAdvice(getCode(entry)) ? [CREDENTIAL_ADVICE] : [])];
+  const code = getCode(entry);
+  if (lacksPermission(code))
+    return [...message, 'This record does not say which statement would allow it.'];
+  if (entry.additionalEventData?.reason) return message;
+  const refused = 'No statement can allow this request, because its credentials were refused.';
+  return [...message, refused, ...(needsAdvice(code) ? [CREDENTIAL_ADVICE] : [])];
 }
 
 export function formatDenial(denial: DenialExplanation): string[] {

@@ -13,7 +13,6 @@ import { FLAGS, nameFlag, PORT_FLAGS } from '../settings/flags.js';
 import { note } from '../terminal/output.js';
 import type { Keyspan } from './keyspan.js';
 import { startKeyspan, type KeyspanOptions } from './start.js';
-import { isInsideCheck } from '../home/run-state/run-folder.js';
 import { findOriginalHome } from '../home/find-home.js';
 
 export interface SuiteInstallation {
@@ -49,8 +48,7 @@ function inheritStrictness(given: KeyspanOptions, { status }: RunningInstallatio
     ...given,
     ...(inherits('fips', true) && { fips: true }),
     ...(inherits('enforce', true) && { enforce: true }),
-    // inside a check this is only the default, which must not override the suite's project file
-    ...(inherits('enforce', false) && !isInsideCheck() && { enforce: false }),
+    ...(inherits('enforce', false) && { enforce: false }),
   };
 }
 

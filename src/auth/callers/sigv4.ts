@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 import { Memo } from '../../core/memo.js';
 import {
@@ -10,6 +11,7 @@ import {
   type HeaderValues,
   type WireRequest,
 } from '../../protocol/aws/canonical-request.js';
+import type { SignatureFault } from '../../protocol/aws/credential-advice.js';
 import {
   ALGORITHM,
   basicDate,
@@ -46,8 +48,9 @@ const MISMATCH =
   'Check your AWS Secret Access Key and signing method. ' +
   'Consult the service documentation for details.';
 
-const invalid = (message: string): KeyspanError =>
-  new KeyspanError('InvalidSignatureException', message);
+/** @param fault given if the access key and its secret are not to blame */
+const invalid = (message: string, fault?: SignatureFault): KeyspanError =>
+  new KeyspanError('InvalidSignatureException', message, fault && withKind(fault));
 
 /** The parameters of a signature, not yet verified. */
 export interface Claim {
@@ -303,7 +306,7 @@ function checkScope(
         `'${scope.date}' != '${day}', from '${date}'. `,
     );
   }
-  throw invalid(wrong.join(''));
+  throw invalid(wrong.join(''), region === undefined ? 'signature-region' : 'signature-form');
 }
 
 /** The signature of a presigned URL is just as valid if it is moved into a header. */
@@ -326,15 +329,15 @@ function checkSignedHeaders(
   { isLenient }: { readonly isLenient: boolean },
 ): void {
   const { set: signed } = SIGNED_HEADERS.get(signedHeaders);
-  const must = (what: string): string =>
-    `${what} must be a 'SignedHeader' in the AWS Authorization.`;
-  if (!signed.has('host')) throw invalid(must("'Host' or ':authority'"));
+  const unsigned = (what: string): KeyspanError =>
+    invalid(`${what} must be a 'SignedHeader' in the AWS Authorization.`, 'signature-form');
+  if (!signed.has('host')) throw unsigned("'Host' or ':authority'");
   const mustBeSigned = isLenient ? [] : headers.keys();
   for (const name of mustBeSigned) {
     if (name === 'x-amz-security-token') continue;
-    if (name.startsWith('x-amz-') && !signed.has(name)) throw invalid(must(`'${name}'`));
+    if (name.startsWith('x-amz-') && !signed.has(name)) throw unsigned(`'${name}'`);
   }
-  for (const name of signed) if (!headers.has(name)) throw invalid(MISMATCH);
+  for (const name of signed) if (!headers.has(name)) throw invalid(MISMATCH, 'signature-form');
 }
 
 function checkTime({ date, dateMs: signedMs, presigned }: Claim, nowMs: number): void {
@@ -347,8 +350,11 @@ function checkTime({ date, dateMs: signedMs, presigned }: Claim, nowMs: number):
   if (signedMs < nowMs - validMs) {
     const validity = seconds === undefined ? `${minutes} min.` : `${seconds} sec.`;
     const bound = `${basicDate(nowMs - validMs)} (${now} - ${validity})`;
-    throw invalid(`Signature expired: ${date} is now earlier than ${bound}`);
+    throw invalid(`Signature expired: ${date} is now earlier than ${bound}`, 'signature-date');
   }
   const bound = `${basicDate(nowMs + skew)} (${now} + ${minutes} min.)`;
-  throw invalid(`Signature not yet current: ${date} is still later than ${bound}`);
+  throw invalid(
+    `Signature not yet current: ${date} is still later than ${bound}`,
+    'signature-date',
+  );
 }

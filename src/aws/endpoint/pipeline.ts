@@ -10,6 +10,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
+import { explainFault, findSignatureFault } from '../../protocol/aws/credential-advice.js';
 import { explainBreach } from '../../protocol/rules/aws-rules.js';
 import type { Codec, Exchange } from './codec.js';
 import { performWithFaults } from './injected-faults.js';
@@ -134,13 +135,15 @@ export class Pipeline {
     const known = { requestId, userAgent, message, vpcEndpointId: origin.vpcEndpoint?.id };
     // S3 has an error of its own for it
     const ofRule = [error, error.cause].find((cause) => cause instanceof SessionTokenError);
-    const reason = ofRule && explainBreach(ofRule.breach);
-    const call = asked && { ...asked, ...readCredential(head), ...known, reason };
+    const fault = findSignatureFault(error);
+    const reason = ofRule ? explainBreach(ofRule.breach) : fault && explainFault(fault);
+    const call = asked && { ...asked, ...readCredential(head), ...known, reason, fault };
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });
     if (!ofRule || !asked) return;
     const { breach, principal } = ofRule;
     const action = `${asked.service}:${asked.action}`.slice(0, LIMITS.audit_text_max_chars);
-    this.#options.events.breachEvent({ breach, action, caller: principal.arn, requestId });
+    const request = { action, caller: principal.arn, requestId };
+    this.#options.events.breachEvent({ ...request, breach, wasEnforced: true });
   }
 
   #noteUnserved(codec: Codec, exchange: Exchange, missing: string | undefined): void {

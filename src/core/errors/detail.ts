@@ -15,6 +15,12 @@ type PlainKind =
   | 'injected'
   /** a client on another machine has used an access key whose secret everybody knows */
   | 'known-secret'
+  /** a signature's date is too far from the real time */
+  | 'signature-date'
+  /** a signature is for a region that cannot exist */
+  | 'signature-region'
+  /** a signature is for another service or day, or leaves out a header that it must cover */
+  | 'signature-form'
   /** the client's certificate reaches only KMS */
   | 'kms-only'
   | 'unknown-hsm'

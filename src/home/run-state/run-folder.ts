@@ -63,9 +63,6 @@ const readCommand = (folder: string): OuterCommand | undefined =>
 export const listOuterCommands = (): OuterCommand[] =>
   listOuterFolders().flatMap((folder) => readCommand(folder) ?? []);
 
-export const isInsideCheck = (): boolean =>
-  listOuterCommands().some(({ plan }) => plan.check !== undefined);
-
 /** @returns the variable by which the processes inside the command find it */
 export function announceCommand(command: OuterCommand): Record<string, string> {
   writeFileSync(join(command.plan.folder, COMMAND_FILE), JSON.stringify(command));

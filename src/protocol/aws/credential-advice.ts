@@ -1,6 +1,8 @@
-// Tests that were written for another emulator often have no credentials, or made-up ones.
+// Why a request could not be authenticated, and what to do about it. Tests that were written for
+// another emulator often have no credentials, made-up ones, a made-up region or a frozen clock.
+import type { ErrorDetail } from '../../core/errors/detail.js';
 
-/** Whether a code says that a request is unsigned, or has an unknown access key or secret. */
+/** Whether a code may say that a request is unsigned, or has an unknown access key or secret. */
 export const lacksKnownKey = (code: string): boolean =>
   /MissingAuthentication|UnrecognizedClient|InvalidClientTokenId|InvalidAccessKeyId/.test(code) ||
   // S3 has another code for this, which correct tests provoke by altering a presigned URL
@@ -15,3 +17,54 @@ export const lacksValidSignature = (code: string): boolean =>
 export const CREDENTIAL_ADVICE =
   'Use the access key from keyspan env. For tests with no key or a made-up one, ' +
   'start Keyspan with --auth any.';
+
+/** Their errors have the codes for wrong credentials, so only a detail tells them apart. */
+const SIGNATURE_FAULTS = {
+  'signature-date': {
+    reason: "the signature's date is too far from the real time, or the signature has expired",
+    advice:
+      'Let the AWS client sign with the real time, even if a test freezes or moves its clock. ' +
+      "To move Keyspan's time, use keyspan clock.",
+  },
+  'signature-region': {
+    reason: 'the request is signed for a region that AWS does not have',
+    advice: 'Give the client a real region, such as us-east-1.',
+  },
+  'signature-form': {
+    reason: 'the signature is incomplete, or has the wrong service, day or headers',
+    advice: "Correct what the error's message names, or let one of AWS's SDKs sign the request.",
+  },
+  'known-secret': {
+    reason: 'only the user who runs Keyspan may use the default secret, and only on its machine',
+    advice: 'Give this client another access key, or a certificate from keyspan cert issue.',
+  },
+} as const;
+
+export type SignatureFault = keyof typeof SIGNATURE_FAULTS;
+
+export const AUTHENTICATION_FAULTS = {
+  ...SIGNATURE_FAULTS,
+  unsigned: { reason: 'the request is not signed', advice: CREDENTIAL_ADVICE },
+  credentials: {
+    reason: 'the access key is unknown or inactive, or its secret or session token is wrong',
+    advice: CREDENTIAL_ADVICE,
+  },
+} as const;
+
+export type AuthenticationFault = keyof typeof AUTHENTICATION_FAULTS;
+
+const isSignatureFault = (kind: string): kind is SignatureFault => kind in SIGNATURE_FAULTS;
+
+/** @returns undefined if the credentials are missing or wrong, or the error is about neither */
+export function findSignatureFault(error: {
+  readonly code: string;
+  readonly detail?: ErrorDetail | undefined;
+}): SignatureFault | undefined {
+  if (error.code === 'IncompleteSignatureException') return 'signature-form';
+  const kind = error.detail?.kind ?? '';
+  return isSignatureFault(kind) ? kind : undefined;
+}
+
+/** For an audit record. */
+export const explainFault = (fault: SignatureFault): string =>
+  `${SIGNATURE_FAULTS[fault].reason}. ${SIGNATURE_FAULTS[fault].advice}`;

@@ -1,5 +1,6 @@
 // What the daemon tells about the requests and calls that AWS would have refused.
 import { SEED_ACTION } from '../../core/call.js';
+import type { AuthenticationFault } from '../aws/credential-advice.js';
 import type { AwsRuleKind } from '../rules/aws-rule.js';
 import type { AwsRuleId } from '../rules/aws-rules.js';
 import type { FIPS_RULES } from '../rules/call-rules.js';
@@ -23,6 +24,8 @@ export interface RequestFinding extends Omit<Finding, 'rule' | 'kind' | 'firstCa
   readonly kind: AwsRuleKind | Finding['kind'];
   /** the subject without the ids that Keyspan has chosen, if it has any */
   readonly stableSubject?: string | undefined;
+  /** present if Keyspan has refused the first request, and would accept it with `--no-enforce` */
+  readonly wasEnforced?: true | undefined;
   readonly firstCall: CheckedRequest;
 }
 
@@ -34,13 +37,30 @@ export const isAboutRequest = (finding: AnyFinding): finding is RequestFinding =
 export const isAboutSeed = (finding: AnyFinding): boolean =>
   finding.firstCall.function === SEED_ACTION;
 
+/** Why requests could not be authenticated. The time and the id are those of the first one. */
+export interface Unauthenticated extends Pick<CheckedRequest, 'time' | 'requestId' | 'test'> {
+  readonly fault: AuthenticationFault;
+  readonly accessKeyId?: string | undefined;
+  /** present if it is the fault */
+  readonly region?: string | undefined;
+}
+
 /** The requests of one caller for one action that have ended with the same error. */
 export interface FailedRequests {
   readonly action: string;
   readonly error: string;
   /** all sessions of a role share one name */
   readonly caller: string;
+  /** absent if the list was full, and in the records of 0.16.0 and earlier */
+  readonly unauthenticated?: Unauthenticated | undefined;
   readonly count: number;
+}
+
+/** Failures with the same id are one entry of a record. */
+export function toFailureId(failure: Omit<FailedRequests, 'count'>): string {
+  const { action, error, caller, unauthenticated } = failure;
+  const { fault, accessKeyId, region, test } = unauthenticated ?? {};
+  return JSON.stringify([action, error, caller, fault, accessKeyId, region, test]);
 }
 
 export interface RequestReport {

@@ -253,6 +253,15 @@ const CERTAIN_RULES = {
       'the script stop if a request fails.',
     source: `${MEASURED}. For most actions, the rule is inferred`,
   },
+  authentication: {
+    kind: 'request',
+    title: 'a request that cannot be authenticated',
+    problem: 'AWS refuses a request that it cannot authenticate',
+    error: "the service's error for missing credentials, an unknown access key or a bad signature",
+    reason: 'AWS needs a known access key, and a current signature for a real region',
+    advice: "Correct the client's credentials, clock or region.",
+    source: 'IAM guide, "Troubleshoot Signature Version 4 signing for AWS API requests"',
+  },
   'token-attribute': {
     ...CLIENT,
     title: 'setting the attribute "token" on a new key in cloudhsm-cli',

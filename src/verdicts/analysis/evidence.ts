@@ -1,18 +1,13 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../../core/counts.js';
 import {
-  CREDENTIAL_ADVICE,
-  lacksKnownKey,
-  lacksValidSignature,
-} from '../../protocol/aws/credential-advice.js';
-import {
-  OTHERS,
   OWN_PROGRAM,
   SOFTHSM_UTIL,
   UNKNOWN_CALLER,
   type RunRecord,
 } from '../../protocol/keyspan/record.js';
 import { isAboutSeed, type RequestReport } from '../../protocol/keyspan/request-check.js';
+import { adviseOnAuthentication, listUnauthenticated } from './authentication.js';
 
 export const isSetUpProgram = (name: string): boolean =>
   name === SOFTHSM_UTIL || name === OWN_PROGRAM;
@@ -87,7 +82,7 @@ export function explainMissingEvidence(
 
   if (hasReachedAction) return `${ALL_FAILED} If that is intended, add --expect-errors.`;
   if (hasRequests)
-    return `${ALL_FAILED} Each had missing or invalid credentials, or an unknown action.`;
+    return `${ALL_FAILED} Each could not be authenticated, or had an unknown action.`;
   return 'Only set-up commands were seen, so the program was not checked.';
 }
 
@@ -95,20 +90,22 @@ export function explainMissingEvidence(
 export const hasUnusedToken = ({ tokenUse = [] }: RunRecord): boolean =>
   tokenUse.includes('softhsm-prepared') && !tokenUse.includes('softhsm-used');
 
-/** A client without a known key gets nothing judged, whatever other clients have shown. */
-export function explainUnknownKeys(
-  { requests: { failures = [] } }: RunRecord,
+export const UNAUTHENTICATED =
+  'Some AWS requests could not be authenticated, so they were not checked. ' +
+  'If that is intended, add --expect-errors.';
+
+/**
+ * Beside a served request, those that could not be authenticated are ordinary findings. Without
+ * one, or if the record does not name them, no baseline may accept them.
+ */
+export function explainUnauthenticated(
+  record: RunRecord,
   { expectErrors }: Pick<Expectations, 'expectErrors'>,
 ): string | undefined {
-  // a full list no longer names the error
-  const isRefused = failures.some(
-    ({ caller, error }) => caller === UNKNOWN_CALLER && (lacksKnownKey(error) || error === OTHERS),
-  );
-  if (!isRefused || expectErrors) return undefined;
-  return (
-    'Some AWS requests were unsigned or had an unknown access key or secret, so they were not ' +
-    'checked. If that is intended, add --expect-errors.'
-  );
+  const refused = listUnauthenticated(record.requests);
+  if (refused.length === 0 || expectErrors) return undefined;
+  const areNamed = refused.every(({ unauthenticated }) => unauthenticated);
+  return areNamed && findEvidence(record).hasAnswers ? undefined : UNAUTHENTICATED;
 }
 
 const isEmpty = ({ calls, callCount, requests }: RunRecord): boolean =>
@@ -121,16 +118,13 @@ function explainEmptyRecord({ requests: { findings, notes } }: RunRecord): strin
 }
 
 /**
- * Lists the program's failed requests by action and error, the most frequent first, with advice if
- * credentials were refused.
+ * Lists the program's failed requests by action and error, the most frequent first, with advice for
+ * those that could not be authenticated.
  */
 export function formatFailures({ failures = [] }: Pick<RequestReport, 'failures'>): string[] {
   const counts = sumCounts(failures.map((one) => ({ [`${one.action} ${one.error}`]: one.count })));
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a);
   const list = sorted.map(([name, times]) => `${name} (${times})`).join(', ');
   if (!list) return [];
-  const needsAdvice = failures.some(
-    ({ caller, error }) => caller === UNKNOWN_CALLER && lacksValidSignature(error),
-  );
-  return [`Failed requests: ${list}`, ...(needsAdvice ? [CREDENTIAL_ADVICE] : [])];
+  return [`Failed requests: ${list}`, ...adviseOnAuthentication({ failures })];
 }

@@ -1,9 +1,10 @@
 // What `keyspan report` and its `--policy` say about a record, for the console. Pure.
 import type { OwnRecord, RecordSummary } from '../../protocol/keyspan/record.js';
+import { addAuthenticationFaults } from './authentication.js';
 import { listCoverage } from './coverage.js';
 import {
   explainMissingEvidence,
-  explainUnknownKeys,
+  explainUnauthenticated,
   findEvidence,
   formatFailures,
 } from './evidence.js';
@@ -23,14 +24,14 @@ export function summarize({ record, permissions }: OwnRecord): RecordSummary {
   const { calls, requests, running } = record;
   const { hasCalls, hasRequests } = findEvidence(record);
   return {
-    record,
+    record: { ...record, requests: addAuthenticationFaults(requests) },
     gaps: joinWaits(record.gaps).map(describeGap),
     failures: formatFailures(requests),
     hasSeen: hasCalls || hasRequests,
     obstacle:
       describeFatalGaps(record) ??
       explainMissingEvidence(record, {}) ??
-      explainUnknownKeys(record, {}),
+      explainUnauthenticated(record, {}),
     coverage: calls ? listCoverage({ ...calls, ...requests, running }) : [],
     isTruncated: permissions.isTruncated,
     policies: describePolicies(permissions),

@@ -36,7 +36,7 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { expectErrors, failOnWaste } = plan;
   const waitsByDefault = run.settings.requireWaits !== false;
-  const settings = { ...run.settings, isChecked: true, waitsByDefault };
+  const settings = { ...run.settings, waitsByDefault };
   return await runOnce(
     { ...run, settings },
     {

@@ -4,6 +4,7 @@ import type { CheckReport } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
+import { addAuthenticationFaults } from '../analysis/authentication.js';
 import type { Expectations } from '../analysis/evidence.js';
 
 type Lists = 'findings' | 'notes';
@@ -36,7 +37,9 @@ export function toReport(
   { expectErrors }: Pick<Expectations, 'expectErrors'> = {},
 ): WholeReport {
   const { calls, selection, running, denials, gaps } = record;
-  const requests = expectErrors ? excuseMissingWaits(record.requests) : record.requests;
+  const requests = expectErrors
+    ? excuseMissingWaits(record.requests)
+    : addAuthenticationFaults(record.requests);
   assert(calls, "a check's record has its calls");
   return {
     ...calls,

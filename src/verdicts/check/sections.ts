@@ -1,6 +1,9 @@
 // The parts of a check's report that follow its failing findings.
 import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
-import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check.js';
+import {
+  isAboutRequest,
+  type AnyFinding as Finding,
+} from '../../protocol/keyspan/request-check.js';
 import { listRemarks, type Remark } from '../analysis/record-text.js';
 import { countSubject, describeGroup, joinSubjects, type GroupText } from './group-text.js';
 import { groupByRule, type Verdict } from './verdict.js';
@@ -32,10 +35,19 @@ const OTHER_MODE: Remark = {
   lines: ['Give keyspan check the option --no-fips, or give Keyspan the setting fips: false.'],
 };
 
+const STOPPED_EARLY: Remark = {
+  title: 'Keyspan refused requests as AWS does, which may have stopped the program early',
+  lines: ['To find every violation in one run, use keyspan check --no-enforce.'],
+};
+
+const wasEnforced = (finding: Finding): boolean =>
+  isAboutRequest(finding) && finding.wasEnforced === true;
+
 /** Lists what a reader must know, although it changes no exit code. */
 export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Remark[] => [
   ...(lines.length > 0 ? [{ title: SUGGESTION, lines }] : []),
   ...(record.fresh.some(({ rule }) => rule in FIPS_RULES) ? [OTHER_MODE] : []),
+  ...(record.fresh.some(wasEnforced) ? [STOPPED_EARLY] : []),
   ...listRemarks(record),
 ];
 

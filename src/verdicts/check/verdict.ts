@@ -4,7 +4,7 @@ import type { AnyFinding as Finding } from '../../protocol/keyspan/request-check
 import { count, describeFatalGaps, describeSilent } from '../analysis/record-text.js';
 import {
   explainMissingEvidence,
-  explainUnknownKeys,
+  explainUnauthenticated,
   type Expectations,
 } from '../analysis/evidence.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
@@ -25,7 +25,7 @@ export interface Verdict extends Omit<WholeReport, 'findings' | 'waste'> {
   readonly hasBaseline: boolean;
   /** see `suggestPatterns` */
   readonly suggestions: readonly string[];
-  /** see `explainMissingEvidence` and `explainUnknownKeys` */
+  /** see `explainMissingEvidence` and `explainUnauthenticated` */
   readonly missingEvidence: string | undefined;
 }
 
@@ -51,7 +51,7 @@ export function judgeRecord(record: RunRecord, demands: Demands): Verdict {
     acceptedWaste,
     failOnWaste,
     missingEvidence:
-      explainMissingEvidence(record, expected) ?? explainUnknownKeys(record, expected),
+      explainMissingEvidence(record, expected) ?? explainUnauthenticated(record, expected),
     hasBaseline: baseline !== undefined,
     suggestions: baseline ? suggestPatterns(baseline, { fresh, accepted }) : [],
   };

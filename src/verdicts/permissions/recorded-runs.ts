@@ -1,12 +1,14 @@
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { line } from '../../core/text/printable-text.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
+import { findAuthenticationFaults, listUnauthenticated } from '../analysis/authentication.js';
 import {
   explainMissingEvidence,
-  explainUnknownKeys,
   formatFailures,
+  UNAUTHENTICATED,
   type Expectations,
 } from '../analysis/evidence.js';
 import { printClosingLine } from '../../installation/closing-line.js';
@@ -90,7 +92,14 @@ export class RecordedRuns {
     const expectErrors = this.#expectErrors ?? (record.denials.length > 0 || this.#count > 1);
     const missing =
       explainMissingEvidence(record, { expectsRequests: true, expectErrors }) ??
-      explainUnknownKeys(record, { expectErrors: this.#expectErrors });
+      this.#explainUnauthenticated(record);
     return missing && [missing, ...formatFailures(record.requests)].join('\n');
+  }
+
+  /** The policy would lack what these requests need, and this verdict has no baseline. */
+  #explainUnauthenticated({ requests }: RunRecord): string | undefined {
+    if (this.#expectErrors || listUnauthenticated(requests).length === 0) return undefined;
+    const subjects = findAuthenticationFaults(requests).map(({ subject }) => line`  ${subject}`);
+    return [UNAUTHENTICATED, ...subjects].join('\n');
   }
 }

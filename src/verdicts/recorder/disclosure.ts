@@ -3,6 +3,7 @@
 // keys, and what a policy needs in order to name a key. They have none of the values that a request
 // or a condition holds, such as an external id or those of an encryption context.
 import type { ApiCallEvent } from '../../audit/api-call.js';
+import { isRoleKeyId } from '../../auth/callers/role-keys.js';
 import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -19,6 +20,15 @@ export type Source = Pick<Permission, 'source' | 'condition' | 'unmetCondition'>
 /** A request that is refused early may have a name of any length. */
 export const shortenName = (name: string | undefined): string | undefined =>
   name?.slice(0, LIMITS.record_text_max_chars);
+
+/** AWS's ids have 20 characters, and its secrets 40. The ids of Keyspan's roles are longer. */
+const ACCESS_KEY_ID_MAX_CHARS = 32;
+
+/** A client that has swapped the two sends its secret as the id. */
+export const discloseAccessKeyId = (id: string): string =>
+  id.length <= ACCESS_KEY_ID_MAX_CHARS || isRoleKeyId(id)
+    ? id.slice(0, LIMITS.audit_text_max_chars)
+    : `${id.slice(0, 4)}…`;
 
 export const discloseReason = ({ reason, reasonWithoutValues }: DenialExplanation): string =>
   reasonWithoutValues ?? reason;

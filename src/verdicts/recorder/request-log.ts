@@ -14,11 +14,13 @@ import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
 import type { Denial } from '../../protocol/keyspan/denial.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
 import { OTHERS, OWN_PROGRAM, UNKNOWN_CALLER, type Gap } from '../../protocol/keyspan/record.js';
-import type {
-  CheckedRequest,
-  FailedRequests,
-  RequestFinding,
-  RequestReport,
+import {
+  toFailureId,
+  type CheckedRequest,
+  type FailedRequests,
+  type RequestFinding,
+  type RequestReport,
+  type Unauthenticated,
 } from '../../protocol/keyspan/request-check.js';
 import type { RunningTests } from './running-tests.js';
 import {
@@ -31,7 +33,7 @@ import {
   nameAction,
 } from './caller-counts.js';
 import { DenialList } from './denial-list.js';
-import { shortenName } from './disclosure.js';
+import { discloseAccessKeyId, shortenName } from './disclosure.js';
 import { lacksWait, MissingWaits } from './missing-waits.js';
 import type { ProgramFilter } from './program-filter.js';
 import { findUncertainties } from './request-rules.js';
@@ -49,8 +51,8 @@ const SLOW = new RegExp(
     'kms:(?:(?:C|Disc)onnectCustomKeyStore|RotateKeyOnDemand))$',
 );
 
-/** A refused request may have an action of any length. */
-const ACTION_MAX_CHARS = 128;
+/** A refused request may have an action or a region of any length. */
+const NAME_MAX_CHARS = 128;
 
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
@@ -161,19 +163,35 @@ export class RequestLog implements CallWatcher {
     this.#unserved.set(subject, (this.#unserved.get(subject) ?? 0) + 1);
   }
 
-  noteRefusal({ requestId, service, action, accessKeyId }: RefusedCall, error: string): void {
+  noteRefusal(call: RefusedCall, error: string): void {
+    const { requestId, service, action, accessKeyId } = call;
     const isKeyless = accessKeyId === undefined;
     // browsers and health checks have no access key either, but ask for nothing that needs one
     if ((isKeyless && !lacksValidSignature(error)) || this.#ignored.has(requestId)) return;
-    const name = `${service}:${action}`.slice(0, ACTION_MAX_CHARS);
+    const name = `${service}:${action}`.slice(0, NAME_MAX_CHARS);
     const ids = this.#failureIds[isKeyless ? 'keyless' : 'others'];
-    this.#addFailure({ action: name, error, caller: UNKNOWN_CALLER }, ids);
+    const cause = lacksValidSignature(error) && { unauthenticated: this.#describeSigner(call) };
+    this.#addFailure({ action: name, error, caller: UNKNOWN_CALLER, ...cause }, ids);
   }
 
-  noteBreach({ breach, action, ...request }: BreachEvent): void {
+  noteBreach({ breach, wasEnforced, action, ...request }: BreachEvent): void {
     if (this.#ignored.has(request.requestId)) return;
     if (breach.rule in FIPS_RULES && this.#target !== 'cloudhsm-fips') return;
-    this.#add(breach, { function: action, ...request, test: this.#tests.findSender(request) });
+    const test = this.#tests.findSender(request);
+    this.#add({ ...breach, wasEnforced }, { function: action, ...request, test });
+  }
+
+  #describeSigner(call: RefusedCall): Unauthenticated {
+    const { requestId, accessKeyId, region } = call;
+    const { fault = accessKeyId === undefined ? 'unsigned' : 'credentials' } = call;
+    return {
+      fault,
+      accessKeyId: accessKeyId && discloseAccessKeyId(accessKeyId),
+      region: fault === 'signature-region' ? region?.slice(0, NAME_MAX_CHARS) : undefined,
+      test: this.#tests.findSender(call)?.slice(0, LIMITS.p11_check_test_name_max_chars),
+      time: new Date().toISOString(),
+      requestId,
+    };
   }
 
   #isSelected({ door, requestId, caller, code }: ApiCallEvent): boolean {
@@ -189,7 +207,9 @@ export class RequestLog implements CallWatcher {
 
   #list(event: ApiCallEvent): void {
     const { requestId, refusedBreach } = event;
-    const breaches = refusedBreach ? [refusedBreach.breach] : (event.breaches ?? []);
+    const breaches = refusedBreach
+      ? [{ ...refusedBreach.breach, wasEnforced: true as const }]
+      : (event.breaches ?? []);
     const resource = shortenName(event.resource);
     const { arn: caller } = event.caller.principal;
     const name = nameAction(event);
@@ -224,15 +244,19 @@ export class RequestLog implements CallWatcher {
   #addFailure(given: Omit<FailedRequests, 'count'>, ids = this.#failureIds.others): void {
     const unnamed = { action: OTHERS, error: OTHERS, caller: OTHERS };
     const entries = [given, { ...unnamed, caller: given.caller }];
-    const fits = (one: object, at: number): boolean =>
-      ids.has(JSON.stringify(one)) || ids.size < (at + 1) * LIMITS.record_failures_max;
+    const fits = (one: typeof given, at: number): boolean =>
+      ids.has(toFailureId(one)) || ids.size < (at + 1) * LIMITS.record_failures_max;
     const entry = entries.find(fits) ?? unnamed;
-    const id = JSON.stringify(entry);
+    const id = toFailureId(entry);
     ids.add(id);
-    this.#failures.set(id, { ...entry, count: (this.#failures.get(id)?.count ?? 0) + 1 });
+    const known = this.#failures.get(id) ?? { ...entry, count: 0 };
+    this.#failures.set(id, { ...known, count: known.count + 1 });
   }
 
-  #add(breach: RuleBreach, request: Omit<CheckedRequest, 'time'>): void {
+  #add(
+    breach: RuleBreach & Pick<RequestFinding, 'wasEnforced'>,
+    request: Omit<CheckedRequest, 'time'>,
+  ): void {
     const rule = breach.rule as RequestFinding['rule'];
     const {
       kind,
@@ -248,7 +272,9 @@ export class RequestLog implements CallWatcher {
       const firstCall = { time: new Date().toISOString(), ...request, test };
       const masked = maskChosenIds(subject);
       const stableSubject = masked === subject ? undefined : masked;
-      return { rule, kind, subject, stableSubject, outcome, reason, advice, count: 1, firstCall };
+      const words = { subject, stableSubject, reason, advice };
+      const { wasEnforced } = breach;
+      return { rule, kind, ...words, outcome, count: 1, wasEnforced, firstCall };
     });
     const callers = this.#callersOfFindings.get(subject);
     if (!callers) return;

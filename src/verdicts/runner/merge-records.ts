@@ -6,7 +6,11 @@ import type { DrillObservation, UnreadPages } from '../../protocol/keyspan/drill
 import { toSiteId } from '../../protocol/keyspan/drill/drill-sites.js';
 import type { CheckReport, Unchecked } from '../../protocol/keyspan/pkcs11-trace.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
-import type { AnyFinding, RequestReport } from '../../protocol/keyspan/request-check.js';
+import {
+  toFailureId,
+  type AnyFinding,
+  type RequestReport,
+} from '../../protocol/keyspan/request-check.js';
 import type { RoleObservation, UsedPermissions } from '../../protocol/keyspan/role-actions.js';
 import { keepWorst, type WasteReport } from '../../protocol/keyspan/waste.js';
 
@@ -126,7 +130,7 @@ function mergeRequests(all: readonly RequestReport[]): RequestReport {
     failedRequests: sum(all.map((one) => one.failedRequests)),
     failures: mergeEntries(
       all.flatMap((one) => one.failures ?? []),
-      ({ action, error, caller }) => `${action} ${error} ${caller}`,
+      toFailureId,
     ),
     setUpRequests: sum(all.map((one) => one.setUpRequests)),
     actions: sumCounts(all.map((one) => one.actions)),

@@ -69,8 +69,8 @@ test.each(['check', 'check --enforce', 'run'])('%s accepts a restore without Mod
   expect(stderr).not.toContain('AWS would refuse');
 });
 
-test('the finding fails a check, unless a baseline has it', async () => {
-  const script = `cat > create.sh <<'END'\n${create()}\nEND
+test('a test that expects the refusal fails a check, unless a baseline has it', async () => {
+  const script = `cat > create.sh <<'END'\nkeyspan call ListKeys; ! ${create()}\nEND
     keyspan check --report baseline.json -- bash create.sh || echo "exit code $?" >&2
     keyspan check --baseline baseline.json -- bash create.sh`;
   const { code, stderr } = await runScript('run', {}, script);

@@ -56,24 +56,32 @@ test.for([
   expect({ code, mode: findMode(stdout) }, stderr).toEqual({ code: 0, mode });
 });
 
+const LENIENT = 'check --no-enforce';
+
 test.for([
-  [PROBE_HERE, 'none'],
-  [`${INNER_RUN} ${PROBE_INSIDE}`, 'none'],
-  [`${INNER_RUN} --region eu-west-1 ${PROBE_INSIDE}`, 'none'],
-  [`${START} {}`, 'none'],
-  [`keyspan up -d --port 0 --faults; ${PROBE_HERE}`, 'none'],
-  [`export KEYSPAN_HOME=$PWD/home; keyspan up -d --port 0 --hsms 1; ${PROBE_HERE}`, 'none'],
-  [`${INNER_RUN} --enforce ${PROBE_INSIDE}`, 'all'],
-] as const)('in a check, `%s` enforces %s, and has both findings', async ([script, mode]) => {
-  const { code, stdout, stderr } = await runScript('check', SEED, script, { PROBE });
+  ['check', PROBE_HERE, 'default'],
+  ['check', `${INNER_RUN} --region eu-west-1 ${PROBE_INSIDE}`, 'default'],
+  ['check', `${INNER_RUN} --enforce ${PROBE_INSIDE}`, 'all'],
+  [LENIENT, PROBE_HERE, 'none'],
+  [LENIENT, `${INNER_RUN} --region eu-west-1 ${PROBE_INSIDE}`, 'none'],
+  [LENIENT, `${START} {}`, 'none'],
+  [LENIENT, `keyspan up -d --port 0 --faults; ${PROBE_HERE}`, 'none'],
+  [
+    LENIENT,
+    `export KEYSPAN_HOME=$PWD/home; keyspan up -d --port 0 --hsms 1; ${PROBE_HERE}`,
+    'none',
+  ],
+] as const)('in %s, `%s` enforces %s, and has both findings', async ([outer, script, mode]) => {
+  const { code, stdout, stderr } = await runScript(outer, SEED, script, { PROBE });
   expect({ code, mode: findMode(stdout) }, stderr).toEqual({ code: 1, mode });
   expect(stderr).toContain('Refused [empty-context-value]');
   expect(stderr).toContain('Refused [key-policy-principal]');
+  expect(stderr.includes('use keyspan check --no-enforce')).toBe(mode !== 'none');
 });
 
 test('a home that a check has started enforces the default rules afterwards', async () => {
   const script = `export KEYSPAN_HOME=$PWD/home
-    keyspan check --hsms 1 --no-fail -- keyspan up -d --port 0 --hsms 1 --home home
+    keyspan check --hsms 1 --no-fail --no-enforce -- keyspan up -d --port 0 --hsms 1 --home home
     keyspan restart; ${PROBE_HERE}; keyspan down --delete`;
   const { stdout, stderr } = await runScript('run', SEED, script, { PROBE });
   expect(findMode(stdout), stderr).toBe('default');

@@ -60,7 +60,7 @@ const TESTED_ELSEWHERE = {
   'enforcement-homes.slow.test.ts': ['key-store-permission'],
   'stored-data.slow.test.ts': ['multi-prime-key'],
   'client-rules.slow.test.ts': ['token-attribute', 'zero-key-quorum', 'enforcement-login'],
-  'no mode changes them': ['seeded-policy', 'missing-wait'],
+  'no mode changes them': ['seeded-policy', 'missing-wait', 'authentication'],
 };
 
 test('every rule that can be enforced is tried', () => {

@@ -75,6 +75,28 @@ test.each([
   },
 );
 
+test('a clock, a region and a secret each get their own reason, and a baseline', async () => {
+  const listKeys = (region: string, secret: string, options = ''): string =>
+    `${UNSIGNED} --aws-sigv4 aws:amz:${region}:kms -u "$AWS_ACCESS_KEY_ID:${secret}" ${options}`;
+  const script = `cat > suite.sh <<'END'
+    ${listKeys('us-east-1', '$AWS_SECRET_ACCESS_KEY', "-H 'X-Amz-Date: 20200101T000000Z'")}
+    ${listKeys('local', '$AWS_SECRET_ACCESS_KEY')}
+    ${ENCRYPT}\nEND
+    bash suite.sh; keyspan audit tail --denied >&2; keyspan report >&2 || true
+    ${listKeys('us-east-1', 'wrong')}
+    keyspan report --report known.json || keyspan report --baseline known.json
+    exit 7`;
+  const { stdout, stderr } = await runScript('run', SEED, script);
+  const [early = '', ofRun = ''] = stderr.split('The last AWS requests that were refused');
+  expect(early).toMatch(/signed at the wrong time[^]*signed for the region "local"/);
+  expect(early).not.toMatch(/keyspan env|credentials were refused|saw too little/);
+  expect(ofRun).toMatch(/Signature expired.*\n.*real time[^]*real region[^]*keyspan env/);
+  expect(stdout).toMatch(
+    /3 findings[^]*refused credentials \(access key test\)[^]*no new findings/,
+  );
+  expect(stdout).not.toContain('exit code is 1 because Keyspan');
+});
+
 test('requests that need no signature are not listed', async () => {
   const webIdentity = '?Action=AssumeRoleWithWebIdentity&Version=2011-06-15';
   const paths = ['', 'ping', 'health', 'favicon.ico', 'public/ca.crt', 'bucket/key', webIdentity];

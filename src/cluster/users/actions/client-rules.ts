@@ -102,7 +102,7 @@ export function applyClientRules(
       const caller = breach && sessions.getUser(params.session ?? '');
       const event = breach && { breach, action, caller: caller ?? 'anyone', requestId };
       if (event && isEnforced(settings, event.breach.rule)) {
-        events.breachEvent(event);
+        events.breachEvent({ ...event, wasEnforced: true });
         throw refuse(event.breach);
       }
       const result = await handler(params, ...rest);

@@ -34,15 +34,16 @@ async function check(options: string, script: string) {
 test("what AWS's client refuses is a finding, and an error if it is enforced", async () => {
   const repeated = 'if configure-cli -a 127.0.0.2 -a 127.0.0.3; then exit 9; fi';
   const { output, rules } = await check(
-    '--hsms 2 --cloudhsm',
+    '--hsms 2 --cloudhsm --no-enforce',
     [...LENIENT, repeated, 'node -e "$JOIN"'].join('\n'),
   );
   expect(rules).toEqual(['token-attribute', 'zero-key-quorum', 'enforcement-login']);
   expect(output).toContain("'-a' cannot be used multiple times");
   expect(output).toContain('exit 1');
-  const strict = await check('--hsms 2 --cloudhsm --enforce', LENIENT.join(' || '));
+  const strict = await check('--hsms 2 --cloudhsm', LENIENT.join(' || '));
   expect(strict.output.match(/"error_code": 1/g)).toHaveLength(3);
   expect(strict.rules).toEqual(rules);
+  expect(strict.output).toContain('keyspan check --no-enforce');
 });
 
 test.each([
