@@ -6,13 +6,12 @@ import type {
   RuleBreach,
   UsedKeyStore,
 } from '../core/call.js';
-import type { ErrorDetail } from '../core/errors/detail.js';
+import type { ErrorDetail, SignatureFault } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
-import type { SignatureFault } from '../protocol/aws/credential-advice.js';
 
 /** What the endpoint knows about the caller's credentials. */
 export interface CredentialAttributes {

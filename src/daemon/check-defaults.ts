@@ -6,7 +6,7 @@ import type { Settings } from '../settings/settings.js';
 /** The option by which a check starts its own daemon. The others find the check around them. */
 export const WAITS_BY_DEFAULT = 'waits-by-default';
 
-export interface CheckDefaults extends Pick<Settings, 'requireWaits'> {
+export interface CheckDefaults extends Pick<Settings, 'enforce' | 'requireWaits'> {
   /** false if no flag, variable or file has given `requireWaits` */
   readonly requireWaitsGiven: boolean;
 }
@@ -18,11 +18,21 @@ export function chooseCheckDefaults(
 ): CheckDefaults {
   const requireWaitsGiven = sources.requireWaits !== 'default';
   return {
+    enforce: settings.enforce ?? chooseEnforcement(settings),
     requireWaits: requireWaitsGiven
       ? settings.requireWaits
       : chooseWaits(settings, WAITS_BY_DEFAULT in options),
     requireWaitsGiven,
   };
+}
+
+/**
+ * A stand-in accepts every violation, like the emulator that it replaces. So does each installation
+ * inside `check --no-enforce`, so that one run finds them all.
+ */
+function chooseEnforcement({ standIn }: Settings): false | undefined {
+  const isLenient = standIn !== undefined || listOuterCommands().some(({ plan }) => plan.isLenient);
+  return isLenient ? false : undefined;
 }
 
 function chooseWaits({ timeScale, store }: Settings, isAsked: boolean): boolean {

@@ -87,8 +87,6 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...others,
     ...splitAccount(settings),
     ...given,
-    // a stand-in accepts every violation, like the emulator that it replaces
-    enforce: settings.enforce ?? (settings.standIn === undefined ? undefined : false),
     ...chooseCheckDefaults(settings, sources, values),
     home,
     isCopy: isFreshCopy(home),

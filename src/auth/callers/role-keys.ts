@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { rootArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
+import { withKind } from '../../core/errors/detail.js';
 import { isRoleToken, ROLE_TOKEN_PREFIX } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -31,7 +32,7 @@ export class SessionTokenError extends KeyspanError {
   readonly principal: Principal;
 
   constructor(breach: AwsBreach, principal: Principal) {
-    super('UnrecognizedClientException', INVALID_TOKEN);
+    super('UnrecognizedClientException', INVALID_TOKEN, withKind('session-token'));
     this.breach = breach;
     this.principal = principal;
   }

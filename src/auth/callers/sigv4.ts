@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { equalConstantTime } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
-import { withKind } from '../../core/errors/detail.js';
+import { withKind, type SignatureFault } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 import { Memo } from '../../core/memo.js';
 import {
@@ -11,7 +11,6 @@ import {
   type HeaderValues,
   type WireRequest,
 } from '../../protocol/aws/canonical-request.js';
-import type { SignatureFault } from '../../protocol/aws/credential-advice.js';
 import {
   ALGORITHM,
   basicDate,

@@ -135,7 +135,7 @@ export class Pipeline {
     const known = { requestId, userAgent, message, vpcEndpointId: origin.vpcEndpoint?.id };
     // S3 has an error of its own for it
     const ofRule = [error, error.cause].find((cause) => cause instanceof SessionTokenError);
-    const fault = findSignatureFault(error);
+    const fault = findSignatureFault(ofRule ?? error);
     const reason = ofRule ? explainBreach(ofRule.breach) : fault && explainFault(fault);
     const call = asked && { ...asked, ...readCredential(head), ...known, reason, fault };
     this.#options.events.refusalEvent({ door: 'aws', peer, code, call });

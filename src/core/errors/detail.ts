@@ -3,6 +3,19 @@
 // A detail stays among Keyspan's own processes: it is sent from an HSM, between machines and on the
 // operator socket. Other callers may not be allowed to see it, so no other endpoint sends it.
 
+/** These have the error codes for wrong credentials, although the credentials may be right. */
+export type SignatureFault =
+  /** a client on another machine has used an access key whose secret everybody knows */
+  | 'known-secret'
+  /** the refusal of the rule `session-token` */
+  | 'session-token'
+  /** a signature's date is too far from the real time */
+  | 'signature-date'
+  /** a signature is for a region that cannot exist */
+  | 'signature-region'
+  /** a signature is for another service or day, or leaves out a header that it must cover */
+  | 'signature-form';
+
 /** The details that need no further fields. */
 type PlainKind =
   /** a time limit has passed that KEYSPAN_TIMEOUT_FACTOR raises */
@@ -13,14 +26,7 @@ type PlainKind =
   | 'foreign-installation'
   /** a fault rule or a drill has caused the error */
   | 'injected'
-  /** a client on another machine has used an access key whose secret everybody knows */
-  | 'known-secret'
-  /** a signature's date is too far from the real time */
-  | 'signature-date'
-  /** a signature is for a region that cannot exist */
-  | 'signature-region'
-  /** a signature is for another service or day, or leaves out a header that it must cover */
-  | 'signature-form'
+  | SignatureFault
   /** the client's certificate reaches only KMS */
   | 'kms-only'
   | 'unknown-hsm'

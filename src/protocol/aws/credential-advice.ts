@@ -1,6 +1,6 @@
 // Why a request could not be authenticated, and what to do about it. Tests that were written for
 // another emulator often have no credentials, made-up ones, a made-up region or a frozen clock.
-import type { ErrorDetail } from '../../core/errors/detail.js';
+import type { ErrorDetail, SignatureFault } from '../../core/errors/detail.js';
 
 /** Whether a code may say that a request is unsigned, or has an unknown access key or secret. */
 export const lacksKnownKey = (code: string): boolean =>
@@ -18,7 +18,6 @@ export const CREDENTIAL_ADVICE =
   'Use the access key from keyspan env. For tests with no key or a made-up one, ' +
   'start Keyspan with --auth any.';
 
-/** Their errors have the codes for wrong credentials, so only a detail tells them apart. */
 const SIGNATURE_FAULTS = {
   'signature-date': {
     reason: "the signature's date is too far from the real time, or the signature has expired",
@@ -34,13 +33,15 @@ const SIGNATURE_FAULTS = {
     reason: 'the signature is incomplete, or has the wrong service, day or headers',
     advice: "Correct what the error's message names, or let one of AWS's SDKs sign the request.",
   },
+  'session-token': {
+    reason: "a temporary access key has no session token, or another key's",
+    advice: 'Send the session token together with its access key.',
+  },
   'known-secret': {
     reason: 'only the user who runs Keyspan may use the default secret, and only on its machine',
     advice: 'Give this client another access key, or a certificate from keyspan cert issue.',
   },
-} as const;
-
-export type SignatureFault = keyof typeof SIGNATURE_FAULTS;
+} as const satisfies Record<SignatureFault, object>;
 
 export const AUTHENTICATION_FAULTS = {
   ...SIGNATURE_FAULTS,

@@ -28,6 +28,8 @@ export const recordPlan = object({
   check: optional(oneOf(...CHECK_TARGETS)),
   /** makes a gap of each slow step that ends at once. Daemons inside the command require waits */
   requiresWaits: optional(flag),
+  /** `check --no-enforce`, which is then the default of the installations inside it */
+  isLenient: optional(flag),
   drill: optional(drillRequest),
   /** applies from `RoleStart` on, because a seed may have to create the role first */
   role: optional(roleRequest),

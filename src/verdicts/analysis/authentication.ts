@@ -30,6 +30,8 @@ function describeFault({ fault, accessKeyId, region }: Unauthenticated): string 
       return 'without a signature';
     case 'credentials':
       return `signed with refused credentials${key}`;
+    case 'session-token':
+      return `signed without its session token${key}`;
     case 'known-secret':
       return `signed with the default secret${key}`;
     case 'signature-date':
@@ -62,7 +64,8 @@ function toFinding({ action, caller, count }: FailedRequests, cause: Unauthentic
 export function findAuthenticationFaults(requests: Failures): RequestFinding[] {
   const bySubject = new Map<string, RequestFinding>();
   for (const failure of listUnauthenticated(requests)) {
-    if (!failure.unauthenticated) continue;
+    // the rule `session-token` has findings of its own
+    if (!failure.unauthenticated || failure.unauthenticated.fault === 'session-token') continue;
     const finding = toFinding(failure, failure.unauthenticated);
     // an unknown access key and a wrong secret have different errors
     const known = bySubject.get(finding.subject);

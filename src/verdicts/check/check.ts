@@ -43,6 +43,7 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
       planRecord: ({ fips, requireWaits }) => ({
         check: (plan.fips ?? fips) === false ? 'cloudhsm' : 'cloudhsm-fips',
         requiresWaits: requireWaits !== false,
+        isLenient: run.settings.enforce === false,
         programs: plan.programs,
       }),
       expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,

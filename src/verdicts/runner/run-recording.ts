@@ -28,7 +28,7 @@ import { mergeGaps, mergeRecords } from './merge-records.js';
 import { findOriginalHome } from '../../home/find-home.js';
 
 export type RecordRequest = Partial<
-  Pick<RecordPlan, 'programs' | 'check' | 'requiresWaits' | 'drill' | 'role'>
+  Pick<RecordPlan, 'programs' | 'check' | 'requiresWaits' | 'isLenient' | 'drill' | 'role'>
 >;
 
 export type Recorded =

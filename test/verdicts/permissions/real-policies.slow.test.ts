@@ -88,8 +88,14 @@ describe("a role's session token", () => {
   const seed = seedRole(allow('kms:*'));
   const WITHOUT = `AWS_SESSION_TOKEN=; ${ENCRYPT}`;
 
-  test('may be left out, which is a finding', async () => {
-    const { code, stderr } = await runScript('check --as role/app', seed, `${ENCRYPT}; ${WITHOUT}`);
+  test('is one finding if it is left out', async () => {
+    const { code, stderr } = await runScript(
+      'check --as role/app',
+      seed,
+      `${ENCRYPT}; ! (${WITHOUT})`,
+    );
+    expect(stderr).toContain('1 finding in');
+    expect(stderr).not.toMatch(/keyspan env|saw too little/);
     expect(stderr).toMatch(/\[session-token\].*\n.*has no session token \(1 time\)/);
     expect(code).toBe(1);
   });
