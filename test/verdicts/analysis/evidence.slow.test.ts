@@ -78,8 +78,10 @@ test.each([
 test('a clock, a region and a secret each get their own reason, and a baseline', async () => {
   const listKeys = (region: string, secret: string): string =>
     `${UNSIGNED} --aws-sigv4 aws:amz:${region}:kms -u "$AWS_ACCESS_KEY_ID:${secret}"`;
-  const expired = `${UNSIGNED} -H "X-Amz-Date: 20200101T000000Z" -H "Authorization: AWS4-HMAC-SHA256 \
-Credential=test/20200101/us-east-1/kms/aws4_request, SignedHeaders=host, Signature=0"`;
+  const signature = 'Credential=test/20200101/us-east-1/kms/aws4_request, SignedHeaders=host';
+  const expired =
+    `${UNSIGNED} -H 'X-Amz-Date: 20200101T000000Z' ` +
+    `-H 'Authorization: AWS4-HMAC-SHA256 ${signature}, Signature=0'`;
   const script = `cat > suite.sh <<'END'
     ${expired}
     ${listKeys('local', '$AWS_SECRET_ACCESS_KEY')}
