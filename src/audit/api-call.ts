@@ -6,7 +6,7 @@ import type {
   RuleBreach,
   UsedKeyStore,
 } from '../core/call.js';
-import type { ErrorDetail } from '../core/errors/detail.js';
+import type { ErrorDetail, SignatureFault } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
@@ -359,6 +359,7 @@ export interface RefusedCall {
   readonly message?: string | undefined;
   /** what AWS's message does not say */
   readonly reason?: string | undefined;
+  readonly fault?: SignatureFault | undefined;
 }
 
 /** Builds the record of a call by an unidentified caller, without its closing brace. */

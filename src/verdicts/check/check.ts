@@ -36,13 +36,14 @@ export async function runCheck(run: RunPlan, plan: CheckPlan): Promise<ExitStatu
   const baseline = plan.baseline === undefined ? undefined : readBaseline(plan.baseline);
   const { expectErrors, failOnWaste } = plan;
   const waitsByDefault = run.settings.requireWaits !== false;
-  const settings = { ...run.settings, isChecked: true, waitsByDefault };
+  const settings = { ...run.settings, waitsByDefault };
   return await runOnce(
     { ...run, settings },
     {
       planRecord: ({ fips, requireWaits }) => ({
         check: (plan.fips ?? fips) === false ? 'cloudhsm' : 'cloudhsm-fips',
         requiresWaits: requireWaits !== false,
+        isLenient: run.settings.enforce === false,
         programs: plan.programs,
       }),
       expectsCalls: baseline?.hadCalls === true || readVariable('SOFTHSM2_CONF') !== undefined,
