@@ -1,6 +1,7 @@
 import { encodeCborItem } from '../../core/cbor/encode.js';
 import { describeMissingAction } from '../codecs/missing-action.js';
 import { formatXml, REST_XML, type XmlFields } from '../../core/text/xml.js';
+import { ROUTING_ADVICE } from '../../protocol/aws/routing-advice.js';
 import { isCborRequest, RPC_V2_CBOR } from './cbor-codec.js';
 import type { Received } from './codec.js';
 import { findParameter, findQueryApi, queryError } from './query-codec.js';
@@ -75,7 +76,7 @@ function encodeRefusal(service: string, received: Received): AwsAnswer {
   const { head, requestId: RequestId } = received;
   const Message =
     `Keyspan does not emulate the AWS service "${service}", only ${EMULATED}. ` +
-    'Give this client another endpoint.';
+    `Give this client another endpoint. ${ROUTING_ADVICE}`;
   const xml = (status: number, root: XmlFields): AwsAnswer =>
     toAnswer(status, 'text/xml', formatXml(root, REST_XML), RequestId);
   // their control APIs have the errors of other XML services

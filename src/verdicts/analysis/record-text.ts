@@ -1,6 +1,7 @@
 // The gaps and denials of a record, in the words that every verdict and every format uses. Pure.
 import { shortenArn } from '../../core/arn.js';
 import { line } from '../../core/text/printable-text.js';
+import { ROUTING_ADVICE } from '../../protocol/aws/routing-advice.js';
 import type { Denial } from '../../protocol/keyspan/denial.js';
 import type { Gap, ProgramSelection, RunRecord } from '../../protocol/keyspan/record.js';
 
@@ -77,8 +78,8 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       );
     case 'idle-installation':
       return (
-        line`The newest record, ${subject}, saw no application, and the others are older. ` +
-        'If that is intended, delete that file.'
+        line`The newest record, ${subject}, saw no application, ` +
+        'and the others in its folder are older. If that is intended, delete that file.'
       );
     case 'earlier-start':
       return `What happened before Keyspan was restarted. ${KEEP_RECORDS}`;
@@ -120,13 +121,20 @@ export function joinWaits(gaps: readonly Gap[]): Gap[] {
   return [...waits.slice(0, 1).map((gap) => ({ ...gap, subject })), ...others];
 }
 
+/** The subject of any other unserved request is `service:Action`. */
+const isOtherService = ({ kind, subject }: Gap): boolean =>
+  kind === 'unserved-request' && !subject.includes(':');
+
 /** Lists what a reader must know, although it changes no exit code. */
 export const listRemarks = ({ denials, gaps }: Pick<RunRecord, 'denials' | 'gaps'>): Remark[] =>
   [
     { title: 'Denied by a policy', lines: denials.map(describeDenial) },
     {
       title: 'Not judged',
-      lines: gaps.filter((gap) => !isFatal(gap)).map(describeGap),
+      lines: [
+        ...gaps.filter((gap) => !isFatal(gap)).map(describeGap),
+        ...(gaps.some(isOtherService) ? [ROUTING_ADVICE] : []),
+      ],
     },
   ].filter(({ lines }) => lines.length > 0);
 

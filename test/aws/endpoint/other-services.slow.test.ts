@@ -55,6 +55,7 @@ test.each([
     });
     expect(stderr).toContain(`An error occurred (${code})`);
     expect(stderr).toContain(`operation: ${lacks(service)}`);
+    expect(stderr).toContain('--per-service or --keep-aws');
   },
 );
 

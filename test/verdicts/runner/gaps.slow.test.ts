@@ -26,7 +26,12 @@ const RECORD = {
     { kind: 'unserved-request', subject: expect.stringContaining('sqs'), count: 1 },
   ],
 };
-const LINES = [/kms:ListKeys for assumed-role/, /bypassed the role/, /does not emulate sqs/];
+const LINES = [
+  /kms:ListKeys for assumed-role/,
+  /bypassed the role/,
+  /does not emulate sqs/,
+  /--per-service or --keep-aws/,
+];
 
 test.each(['check', 'drill --only kms-internal-error --call Encrypt'])(
   'each format of %s shows the same gaps and denials, which fail nothing',
