@@ -1,6 +1,6 @@
 // Reads the folder of `--reports` as one record.
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -29,7 +29,7 @@ export function readFolder(folder: string): OwnRecord {
     note(`Read ${all.length} records, of which ${all.filter(isIdle).length} saw no application.`);
   const record = mergeRecords([first.record, ...others.map((other) => other.record)]);
   return {
-    record: { ...record, gaps: [...record.gaps, ...findIdleRun(all)] },
+    record: { ...record, gaps: [...record.gaps, ...findIdleRuns(all)] },
     permissions: joinPermissions(all.map(({ permissions }) => permissions)),
   };
 }
@@ -49,9 +49,13 @@ function isIdle({ record }: SavedRecord): boolean {
   return !hasCalls && !hasRequests;
 }
 
+/** A job may start after all others have ended, so only the records of one folder are compared. */
+const findIdleRuns = (all: readonly FoundRecord[]): Gap[] =>
+  [...Map.groupBy(all, ({ path }) => dirname(path)).values()].flatMap(findIdleRun);
+
 /**
- * An earlier run is no evidence for one that never reached Keyspan. An idle machine or job is
- * harmless if another installation has seen an application since its start.
+ * An earlier run is no evidence for one that never reached Keyspan. An idle machine is harmless
+ * if another installation has seen an application since its start.
  */
 function findIdleRun(all: readonly FoundRecord[]): Gap[] {
   const newest = all.reduce((a, b) => (b.beganAtMs > a.beganAtMs ? b : a));

@@ -10,6 +10,8 @@ import { readRecordFile } from '../../../src/verdicts/analysis/record-file.js';
 import { allow, seedRole } from '../../support/aws/role-project.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { DaemonFixture, type FixtureOptions } from '../../support/daemon/daemon-fixture.js';
+import { loadRecipes } from '../../support/manual/recipes.js';
+import { OfflineShell } from '../../support/programs/offline-shell.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -210,7 +212,38 @@ test('an earlier run is no evidence for one that has seen no application', async
     stdout: expect.stringContaining('The newest record'),
   });
   expect((await report([reports, '--policy'])).code).toBe(1);
-  // as with a machine or a job that has no clients
+  // as with a machine that has no clients
   await first.kms.listAliases();
   expect((await report([reports])).code).toBe(0);
+});
+
+test("the manual's recipe gives one verdict for all shards", MANY_STEPS, async () => {
+  const recipe = loadRecipes('docs/guides/ci.md');
+  const [ofShard, ofLastJob] = [0, 1].map((at) => recipe('Get one verdict for all shards', at));
+  const prefix = temporaryDirectory();
+  const shell = await OfflineShell.open({ prefix, home: join(prefix, 'home') });
+  const runShard = async (SHARD: string, tests: string): Promise<void> => {
+    shell.write('test-shard', `#!/bin/sh\n${tests}\n`);
+    const script = `chmod +x test-shard\n${ofShard}`;
+    await shell.start(script, { SHARD, KEYSPAN_HSMS: '1', NO_PROXY: '127.0.0.1' }).ended;
+  };
+  const expectVerdict = async (code: number, text: string): Promise<void> => {
+    const stdout = expect.stringContaining(text);
+    expect(await shell.start(ofLastJob).ended).toMatchObject({ code, stdout });
+  };
+
+  await runShard('1', 'keyspan call ListKeys {}');
+  await runShard('2', 'true');
+  await expectVerdict(1, 'Shard 3 is missing');
+  // the idle shards have begun after the only call
+  await runShard('3', 'true');
+  await expectVerdict(0, 'no findings in 1 AWS request');
+
+  const Statement = { Effect: 'Allow', Principal: { AWS: MISSING }, Action: '*', Resource: '*' };
+  const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+  shell.write('key.json', JSON.stringify({ Policy, BypassPolicyLockoutSafetyCheck: true }));
+  await runShard('2', 'keyspan call CreateKey "$(cat key.json)"; true');
+  await expectVerdict(1, 'key-policy-principal');
+  await runShard('2', 'kill -KILL $$');
+  await expectVerdict(1, 'Shard 2 is missing or has failed');
 });
