@@ -9,7 +9,7 @@ import type { RunningCommand } from '../support/daemon/run-directory.js';
 import { pypiPackages } from '../support/programs/current-python.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
-import { loadRecipes } from '../support/manual/recipes.js';
+import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const recipe = loadRecipes('docs/guides/aws-endpoint.md');
@@ -60,6 +60,51 @@ test(
     const shell = await openShell(venv);
     const output = await shell.run(script, { ...DIRECT, AWS_ENDPOINT_URL: url });
     expect(output).toContain('decrypted hello');
+  },
+);
+
+/** Each test expects both emulators to be empty. */
+const MOTO_SUITE = `
+import os
+import boto3, pytest
+from moto import mock_aws
+
+os.environ.update(AWS_ACCESS_KEY_ID="testing", AWS_SECRET_ACCESS_KEY="testing")
+os.environ.update(AWS_SESSION_TOKEN="testing", AWS_DEFAULT_REGION="eu-west-2")
+early = boto3.client("kms")
+
+@pytest.mark.parametrize("is_early", [True, False])
+@mock_aws
+def test_order(is_early):
+    kms = early if is_early else boto3.client("kms")
+    assert kms.meta.endpoint_url.startswith("http://127.0.0.1:")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    assert key.startswith("arn:aws:kms:eu-west-2:123456789012:")
+    kms.create_alias(AliasName="alias/orders", TargetKeyId=key)
+    sqs, s3 = boto3.client("sqs"), boto3.client("s3")
+    assert "QueueUrls" not in sqs.list_queues()
+    sqs.create_queue(QueueName="orders")
+    assert s3.list_buckets()["Buckets"] == []
+`;
+
+test(
+  'a suite keeps moto for all but KMS, plainly and under a check',
+  { timeout: INSTALL_TIMEOUT_MS },
+  async () => {
+    const [page, heading] = ['docs/guides/test-kits.md', 'Keep moto for other services'];
+    const venv = pypiPackages(['pytest==9.2.0', 'boto3==1.45.15', 'moto==5.2.7']);
+    const shell = await openShell(venv);
+    shell.write('conftest.py', blocksByHeading(page, 'python').get(heading)?.[0] ?? '');
+    shell.write('test_orders.py', MOTO_SUITE);
+    const script = loadRecipes(page)(heading).replaceAll('pytest', 'python -m pytest');
+    const output = await shell.run(script, {
+      ...DIRECT,
+      KEYSPAN_HSMS: '1',
+      PYTHONPATH: packageFile('kits/python/src'),
+      PYTEST_PLUGINS: 'keyspan.plugin',
+    });
+    expect(output.match(/2 passed/g)).toHaveLength(2);
+    expect(output).toContain('AWS requests: kms:CreateKey (2), kms:CreateAlias (2)\n');
   },
 );
 
