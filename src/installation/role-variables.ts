@@ -43,13 +43,14 @@ export async function findKitKey(home: Home): Promise<Credentials | undefined> {
   return await readKeyWithoutToken(home, role);
 }
 
+export const isInDrill = (): boolean => listOuterCommands().some(({ plan }) => plan.drill);
+
 /**
  * The key of an account's root by which a drill knows a kit's own clients.
  * @returns undefined outside a drill
  */
 export async function findDrillKey(home: Home, account?: string): Promise<Credentials | undefined> {
-  const isDrilled = listOuterCommands().some(({ plan }) => plan.drill);
-  return isDrilled ? await callOperator(home, 'KitKey', { account }) : undefined;
+  return isInDrill() ? await callOperator(home, 'KitKey', { account }) : undefined;
 }
 
 /** The kits' settings for a client have no field for a session token, unlike their variables. */

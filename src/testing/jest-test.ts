@@ -2,6 +2,7 @@
 // If a later Jest keeps that state elsewhere, tests still work, but their failures get no reasons.
 import { KeyspanError } from '../core/errors.js';
 import { readChosenTests } from '../home/run-state/chosen-tests.js';
+import type { SetUpMarker } from './set-up-marker.js';
 import type { Waiter } from './turn.js';
 
 /** The part of jest-circus's description of a test that this file uses. */
@@ -49,6 +50,34 @@ export function leaveOutJestTests(): void {
     if (!entry.children && !chosen.includes(name)) entry.mode ??= 'skip';
   };
   for (const entry of findState()?.rootDescribeBlock?.children ?? []) skipOthers(entry, entry.name);
+}
+
+interface JestEvent {
+  readonly name: string;
+  readonly test?: TestEntry;
+}
+
+/** The hooks of concurrent tests count as part of those tests. */
+const TEST_STARTS = new Set(['test_fn_start', 'concurrent_tests_start']);
+const TEST_ENDS = new Set([
+  'test_fn_success',
+  'test_fn_failure',
+  // a test whose `beforeEach` has failed has neither of those
+  'test_done',
+  'concurrent_tests_end',
+]);
+
+/** Tells a drill that Jest's current file is in set-up, whenever no test's function runs. */
+export async function markJestHooks(mark: SetUpMarker): Promise<void> {
+  // Jest 30 awaits each of these handlers
+  const handlers: unknown = Reflect.get(globalThis, Symbol.for('EVENT_HANDLERS'));
+  const state = findState();
+  if (!Array.isArray(handlers) || !state || state.currentlyRunningTest) return;
+  handlers.push(async ({ name, test }: JestEvent) => {
+    if (TEST_STARTS.has(name) || name === 'run_finish') await mark({ isSetUp: false });
+    else if (TEST_ENDS.has(name) && !test?.concurrent) await mark({ isSetUp: true });
+  });
+  await mark({ isSetUp: true });
 }
 
 /** Adds Keyspan's reasons to the errors of one test. */

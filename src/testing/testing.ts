@@ -1,6 +1,7 @@
 import { environmentWith } from '../installation/child.js';
-import { leaveOutJestTests } from './jest-test.js';
+import { leaveOutJestTests, markJestHooks } from './jest-test.js';
 import { Keyspan } from './keyspan.js';
+import { createSetUpMarker } from './set-up-marker.js';
 import { checkOptionNames, startKeyspan, type KeyspanOptions } from './start.js';
 import { startForSuite, type SuiteInstallation } from './suite-installation.js';
 import { findHome } from '../home/find-home.js';
@@ -20,7 +21,10 @@ export { startKeyspan, type KeyspanOptions };
  */
 export async function connectKeyspan(): Promise<Keyspan> {
   leaveOutJestTests();
-  return await Keyspan.at(findHome());
+  const keyspan = await Keyspan.at(findHome());
+  const mark = createSetUpMarker(keyspan.home, { pid: process.pid });
+  if (mark) await markJestHooks(mark);
+  return keyspan;
 }
 
 interface Shared {

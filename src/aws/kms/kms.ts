@@ -236,7 +236,9 @@ export class Kms implements AsyncDisposable {
     const forwarded = this.#forward?.({ action, params, encoding, caller, call, door });
     if (!forwarded) return this.#service.perform(action, params, encoding, caller, call, door);
     if (!isMutating(action)) return forwarded;
-    return forwarded.then((response) => this.#parts.visibility.noteChange(response));
+    return forwarded.then((response) =>
+      this.#parts.visibility.noteChange(response, call.requestId),
+    );
   }
 
   /** Audits a request that a fault has failed, without running it. */
@@ -385,7 +387,8 @@ export class Kms implements AsyncDisposable {
     const { action, call } = request;
     const kept = call.completion?.result;
     if (kept) return await repeatResult(this.#parts, request, kept, getDeclaration(action));
-    return this.#parts.visibility.noteChange(await this.#change(request, () => this.#run(request)));
+    const response = await this.#change(request, () => this.#run(request));
+    return this.#parts.visibility.noteChange(response, call.requestId);
   }
 
   /**

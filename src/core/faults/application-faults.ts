@@ -124,7 +124,7 @@ export type NewResource = 'key' | 'alias' | 'replica' | 'grant';
 
 /** What a drill does to KMS's resources. A grant is named by its id, the others by their ARNs. */
 export interface KeyConditions {
-  noteCreated(kind: NewResource, id: string): void;
+  noteCreated(kind: NewResource, id: string, requestId: string): void;
   /** Whether an action must not see a new resource yet. */
   hides(kind: NewResource, action: string, id: string): boolean;
   /**

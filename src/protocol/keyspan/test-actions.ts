@@ -41,6 +41,8 @@ export const TEST_ACTIONS = {
     }),
     returns<(Waiting | { readonly id: number }) & Warned>(),
   ),
+  /** says whether a worker is now running a fixture or a hook, such as `beforeEach` */
+  TestPhase: action(object({ pid, thread: optional(int({ min: 0 })), isSetUp: flag }), returns()),
   /** asks to be the only worker whose tests run, until this test ends */
   TestClaim: action(
     object({ id }),

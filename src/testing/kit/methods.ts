@@ -29,6 +29,7 @@ import { INPUT_VARIABLES } from './input-files.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import { listPolicyFiles } from '../seed-content.js';
+import { createSetUpMarker, type SetUpMarker } from '../set-up-marker.js';
 import type { Runner } from '../test-scope.js';
 import { undoAbandoned } from '../undo-steps.js';
 import type { KitInstallation } from './installation.js';
@@ -117,6 +118,7 @@ export class KitMethods {
   readonly #installation: KitInstallation;
   readonly #runner: Runner;
   readonly #routing: RoutingOptions;
+  readonly #mark: SetUpMarker | undefined;
   readonly #tests = new Map<number, Keyspan>();
   /** whether each has been passed on. They wait, because runners hide a passing test's output */
   readonly #warnings = new Map<string, boolean>();
@@ -128,6 +130,7 @@ export class KitMethods {
     this.#installation = installation;
     this.#runner = { ...kit.runner, undone: this.#undone, warn: (warning) => this.#warn(warning) };
     this.#routing = kit.routing;
+    this.#mark = createSetUpMarker(installation.keyspan.home, kit.runner);
   }
 
   /** The result of the start. */
@@ -175,6 +178,7 @@ export class KitMethods {
   async #close(): Promise<void> {
     for (const test of [...this.#tests.values()].reverse())
       await test.stop({ passed: false }).catch(() => undefined);
+    await this.#mark?.({ isSetUp: false }).catch(() => undefined);
     const closingLine = await this.#takeClosingLine();
     if (closingLine !== undefined) note(closingLine);
     await this.#installation.keyspan.stop();
@@ -202,6 +206,9 @@ export class KitMethods {
         this.#lastTest += 1;
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };
+      }),
+      phase: method(object({ setUp: flag }), async (_, { setUp }) => {
+        await this.#mark?.({ isSetUp: setUp });
       }),
       end: method(object({ passed: optional(flag) }), async (keyspan, outcome) => {
         const [id] = [...this.#tests].find(([, test]) => test === keyspan) ?? [];

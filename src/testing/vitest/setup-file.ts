@@ -1,7 +1,8 @@
 // Runs in a worker before each file of tests. Its hooks come before all of the project's.
+import * as vitest from 'vitest';
 import { afterAll, beforeAll, beforeEach, inject, type RunnerTestFile } from 'vitest';
 import type { FailedStart, Handover } from './handover.js';
-import { beginFile, beginTest, endFile, HANDOVER, NO_TIMEOUT, prepareWorker } from './worker.js';
+import { beginFile, beginHooks, endFile, HANDOVER, NO_TIMEOUT, prepareWorker } from './worker.js';
 
 prepareWorker((inject as (name: string) => Handover | FailedStart)(HANDOVER));
 
@@ -13,7 +14,8 @@ beforeAll(function () {
 }, NO_TIMEOUT);
 
 beforeEach(async ({ task, onTestFinished }) => {
-  await beginTest({ task, onTestFinished });
+  // an older vitest lacks this export, so it cannot be imported by its name
+  await beginHooks({ task, onTestFinished }, vitest.TestRunner);
 }, NO_TIMEOUT);
 
 afterAll(() => endFile(), NO_TIMEOUT);

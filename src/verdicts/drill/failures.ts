@@ -150,7 +150,8 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     advice:
       'After CreateKey or CreateAlias, retry NotFoundException for several seconds. After ' +
       'ReplicateKey, wait until the replica is Enabled. After CreateGrant, pass its token in ' +
-      'GrantTokens.',
+      'GrantTokens. If a test itself creates the key, move that into a seed, or use a test kit ' +
+      'and move it into a fixture, such as one of pytest, beforeEach or @BeforeAll.',
     listCalls: ({ firstUses = [] }) => atSites(firstUses),
   },
   'kms-hangs': {

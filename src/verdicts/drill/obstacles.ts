@@ -19,6 +19,8 @@ const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing
 const ALL_REFUSED =
   'Keyspan refused every request of the normal run, so there is nothing to drill.';
 
+const SET_UP_LEFT_OUT = "A drill leaves out the changes of the tests' set-up and tear-down.";
+
 const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
 const CACHE_ADVICE = `  A cache may be answering it, such as one of data keys or TLS sessions.
@@ -95,14 +97,15 @@ function explainUnknownPlaces(drill: Drill, normal: ObservedRun): string | undef
 /** @param missed the values of `--call` that no failure hits */
 function explainNothingApplies(
   missed: readonly string[],
-  { calls, jceCalls }: ObservedRun,
+  { calls, jceCalls, setUpChanges = {} }: ObservedRun,
 ): string {
   const names = Object.keys(calls).map((call) =>
     jceCalls.includes(call) ? nameForJava(call) : call,
   );
   const list = [...new Set(names)].filter(Boolean).join(', ');
   const place = missed.length === 0 ? '' : `${printable(missed.join(', '))} among `;
-  return `None of the failures applies to ${place}the command's calls: ${list}.`;
+  const remark = Object.keys(setUpChanges).length > 0 ? ` ${SET_UP_LEFT_OUT}` : '';
+  return `None of the failures applies to ${place}the command's calls: ${list}.${remark}`;
 }
 
 /** The rows of KMS must not let a drill pass that was meant for PKCS #11. */

@@ -1,7 +1,8 @@
 import type { FailedLogin } from '../../cluster/sessions/failed-logins.js';
-import { findParent, listChildren } from '../../core/processes/process-identity.js';
+import { listChildren } from '../../core/processes/process-identity.js';
 import type { Sender } from '../../core/processes/sender.js';
 import { isSameWorker, type Worker } from '../../protocol/keyspan/test-actions.js';
+import { listAncestry } from './ancestry.js';
 import { findSocketOwner } from './socket-owner.js';
 
 interface Test extends Worker {
@@ -15,8 +16,6 @@ interface Suspects {
   readonly tests: readonly Test[];
   readonly isWorkerKnown: boolean;
 }
-
-const ANCESTORS_MAX = 32;
 
 /** Decides how long a failed login counts: for as long as the test that caused it is running. */
 export class LoginSuspects {
@@ -77,15 +76,4 @@ function findSendingWorker(sender: Sender, tests: readonly Test[]): Test[] | und
     child = pid;
   }
   return undefined;
-}
-
-/** Lists a process and its ancestors, nearest first. */
-function listAncestry(first: number | undefined): number[] {
-  const pids: number[] = [];
-  // The daemon owns the connections that it tunnels, and one of the workers may have started it.
-  // Process 1 adopts the children of all workers.
-  for (let pid = first; pid && pid > 1 && pid !== process.pid; pid = findParent(pid)) {
-    if (pids.push(pid) === ANCESTORS_MAX) break;
-  }
-  return pids;
 }

@@ -21,6 +21,7 @@ import {
 } from '../../protocol/keyspan/test-actions.js';
 import { LoginSuspects } from './login-suspects.js';
 import { PendingRestores } from './pending-restores.js';
+import { SetUpPhases } from './set-up-phases.js';
 import { findSocketOwner } from './socket-owner.js';
 
 interface NewTest extends Worker {
@@ -78,6 +79,7 @@ export class RunningTests implements RestoreGuard {
   readonly #idleAccounts = new Set<string>();
   readonly #restores = new PendingRestores();
   readonly #suspects = new LoginSuspects();
+  readonly #phases = new SetUpPhases();
   /** the warnings that dead workers could not show */
   readonly #warnings: string[] = [];
   /** the last test whose worker died during its claim, without saying what to undo */
@@ -105,6 +107,11 @@ export class RunningTests implements RestoreGuard {
     const surrounds = (test: RunningTest): boolean =>
       test === newest || test.isSetUp === true || newest.name.startsWith(`${test.name}/`);
     return candidates.every(surrounds) ? newest.name : undefined;
+  }
+
+  /** Whether a process is certain to be working for a runner's set-up or tear-down. */
+  isInSetUp(pid: number | undefined): boolean {
+    return this.#phases.includes(pid, this.#all());
   }
 
   /** The test that has sent a request, if that is certain. */
@@ -170,6 +177,10 @@ export class RunningTests implements RestoreGuard {
         const test = this.#require(id);
         test.steps = steps;
         this.#restores.noteSteps(id, test, steps);
+        return {};
+      },
+      TestPhase: async ({ isSetUp, ...worker }) => {
+        this.#phases.mark(worker, { isSetUp });
         return {};
       },
       TestAbandon: async ({ owner }) => ({ orphans: this.#abandon(owner) }),

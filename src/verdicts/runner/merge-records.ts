@@ -185,6 +185,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       all.map((one) => one.calls),
       Math.max,
     ),
+    setUpChanges: sumCounts(all.map(({ setUpChanges = {} }) => setUpChanges)),
     completed: sumCounts(all.map((one) => one.completed)),
     cleanUps: sumCounts(all.map(({ cleanUps = {} }) => cleanUps)),
     // nothing in the other installations is older than the run

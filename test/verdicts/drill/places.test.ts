@@ -26,7 +26,12 @@ const PARTS = {
   clusters: { all: [] },
   events: { faultEvent: () => undefined },
   programs: undefined,
-  tests: { findName: () => undefined, findRepeatable: () => undefined, hasSeenAny: false },
+  tests: {
+    findName: () => undefined,
+    findRepeatable: () => undefined,
+    isInSetUp: () => false,
+    hasSeenAny: false,
+  },
   claim: () => true,
   folder: undefined,
   findKms: () => ({

@@ -11,6 +11,7 @@ import pytest
 from keyspan import Account, Keyspan, KeyspanError
 from keyspan._chosen_tests import ChosenTests, read_chosen_tests
 from keyspan._engine import Engine
+from keyspan._phases import Phases
 
 _PATH_OPTIONS = ("--seed", "--module")
 _SETTINGS_FILE = "keyspan.config.yaml"
@@ -66,6 +67,7 @@ class _Run:
         self._idle_faults = ""
         self._closing_lines: list[str] = []
         self.test: Keyspan | None = None
+        self.phases = Phases()
 
     def start(self) -> Keyspan:
         if self._started is None:
@@ -73,6 +75,7 @@ class _Run:
                 engine = Engine(_read_options(self._config))
                 _require_project_settings(self._config, engine)
                 self._started = Keyspan(engine)
+                self.phases.report_to(engine)
             except KeyspanError as error:
                 self._started = error
         if isinstance(self._started, KeyspanError):
@@ -183,6 +186,7 @@ def pytest_cmdline_main(config: pytest.Config) -> Generator[None, Any, Any]:
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_RUN] = _Run(config)
     config.pluginmanager.register(config.stash[_RUN])
+    config.pluginmanager.register(config.stash[_RUN].phases)
     if (tests := read_chosen_tests()) is not None:
         config.pluginmanager.register(ChosenTests(tests, config.rootpath))
 

@@ -96,7 +96,7 @@ async function createAlias(
   await kms.records.quotas.add(aliasQuota(kms, key, path), (turn) =>
     kms.records.change(request.call, joinParts(part, turn)),
   );
-  kms.faults?.keys?.noteCreated('alias', arn);
+  kms.faults?.keys?.noteCreated('alias', arn, request.call.requestId);
   return {};
 }
 

@@ -29,13 +29,13 @@ export class Visibility implements KeyVisibility {
     this.#faults = faults;
   }
 
-  noteChange(response: KmsResponse): KmsResponse {
+  noteChange(response: KmsResponse, requestId: string): KmsResponse {
     const { KeyMetadata: key, ReplicaKeyMetadata: replica, GrantId: grant } = response as Creation;
     const drill = this.#faults?.keys;
     if (key) this.#newKeys?.change(key.Arn, undefined);
-    if (key) drill?.noteCreated('key', key.Arn);
-    if (replica) drill?.noteCreated('replica', replica.Arn);
-    if (grant !== undefined) drill?.noteCreated('grant', grant);
+    if (key) drill?.noteCreated('key', key.Arn, requestId);
+    if (replica) drill?.noteCreated('replica', replica.Arn, requestId);
+    if (grant !== undefined) drill?.noteCreated('grant', grant, requestId);
     return response;
   }
 

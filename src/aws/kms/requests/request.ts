@@ -43,7 +43,7 @@ export interface KmsSettings {
 /** Hides what a request has just created, as AWS's eventual consistency can. */
 export interface KeyVisibility {
   /** Takes the response to a change, and returns it. */
-  noteChange(response: KmsResponse): KmsResponse;
+  noteChange(response: KmsResponse, requestId: string): KmsResponse;
   /**
    * @param alias the name by which the request found the key
    * @throws NotFoundException, KMSInvalidStateException

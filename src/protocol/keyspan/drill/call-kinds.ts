@@ -45,6 +45,10 @@ export const canFail = (name: string): boolean =>
 export const isAwsChange = (name: string): boolean =>
   isOneOf([ofKms(isMutating), CLOUDHSM_CHANGES], name);
 
+/** Whether a call is a change, and no cryptographic operation as C_UnwrapKey is. */
+export const isPlainChange = (name: string): boolean =>
+  isAwsChange(name) || (isOneOf(PKCS11_CHANGES, name) && !PKCS11_KEY_USES.test(name));
+
 /** Whether a call is a cryptographic operation or a change, which no run may lose. */
 export const isWork = (name: string): boolean =>
   isAwsChange(name) ||

@@ -162,7 +162,9 @@ export interface DrillObservation {
   readonly calls: Readonly<Record<string, number>>;
   /** the same for the installation that had the most, if there were several */
   readonly peakCalls?: Readonly<Record<string, number>>;
-  /** how many of those took effect, even if their responses were lost */
+  /** how many of the calls were changes of a runner's set-up or tear-down, which have no site */
+  readonly setUpChanges?: Counts | undefined;
+  /** how many of the calls took effect, even if their responses were lost */
   readonly completed: Readonly<Record<string, number>>;
   /** the same for installations that started after the last call to the one with the failure */
   readonly completedLater?: Readonly<Record<string, number>>;

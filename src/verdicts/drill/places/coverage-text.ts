@@ -11,6 +11,7 @@ const NAMES_SHOWN = 3;
 const DEFINITION = 'a failure, a call, its key and its process';
 const PARTIAL = 'The result is partial. To try more, raise --max-runs.';
 const KEY_LIFE = "changes that others make to a key's life, such as a moved alias";
+const KMS_CREATIONS = /^kms:(?:Create(?:Key|Alias|Grant)|ReplicateKey)$/;
 
 const formatCall = ({ call, java }: UntriedPlace): string =>
   printable(nameCall(call, { isJava: java }));
@@ -36,6 +37,12 @@ export function formatNames(all: readonly string[]): string {
 const listPlaces = (places: UntriedPlace[]): string => formatNames(places.map(formatPlace));
 const listCalls = (places: UntriedPlace[]): string => formatNames(places.map(formatCall));
 
+function describeSetUp(places: UntriedPlace[]): string {
+  const changes = `${listCalls(places)} in the tests' set-up and tear-down`;
+  const creates = places.some(({ call }) => KMS_CREATIONS.test(call));
+  return creates ? `${changes}, and not-yet-visible for what is created there` : changes;
+}
+
 const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => string>> = {
   'no-run': listPlaces,
   'not-reached': (places) => `${listPlaces(places)} (not reached)`,
@@ -44,6 +51,7 @@ const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => s
   'start-up': (places) => `${listCalls(places)} while the server starts`,
   'own-fault': (places) => `${listCalls(places)} where the command injects its own faults`,
   kit: (places) => `short pages for ${listCalls(places)} of the kit's own clients`,
+  'set-up': describeSetUp,
   'no-failure': (places) => `${listCalls(places)}, which no failure can hit`,
 };
 

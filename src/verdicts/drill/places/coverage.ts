@@ -15,10 +15,11 @@ export type UntriedReason =
   | 'unseen'
   | 'own-fault'
   | 'kit'
+  | 'set-up'
   | 'no-failure';
 
 export interface UntriedPlace {
-  /** absent if no failure can hit the call */
+  /** absent if the reason holds for every failure */
   readonly failure?: FailureName | undefined;
   readonly call: string;
   readonly key?: string | undefined;
@@ -86,7 +87,12 @@ export class Coverage {
     const missed = results.flatMap(({ places, site, result }) =>
       result === 'tried' ? [] : this.#describe(places, site, result),
     );
-    const untried = [...missed, ...this.#listKitLists(), ...this.#listUnhittable()];
+    const untried = [
+      ...missed,
+      ...this.#listKitLists(),
+      ...this.#listSetUp(),
+      ...this.#listUnhittable(),
+    ];
     const tried = results.length - missed.length;
     const groups = this.#places.flatMap((places) => places.groups);
     const grouped = [...new Map(groups.map((group) => [JSON.stringify(group), group])).values()];
@@ -114,6 +120,11 @@ export class Coverage {
     if (!this.#places.some(({ failure }) => failure === 'short-pages')) return [];
     const { kitLists = [] } = this.#normal;
     return kitLists.map((call) => ({ failure: 'short-pages', call, reason: 'kit' }));
+  }
+
+  #listSetUp(): UntriedPlace[] {
+    const calls = Object.keys(this.#normal.setUpChanges ?? {}).sort();
+    return calls.map((call) => ({ ...this.#describeCall(call), reason: 'set-up' }));
   }
 
   #listUnhittable(): UntriedPlace[] {

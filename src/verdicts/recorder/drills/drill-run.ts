@@ -30,6 +30,7 @@ import type { DrilledClusters } from './older-clusters.js';
 import { OwnFaults } from './own-faults.js';
 import type { Caller } from './process-order.js';
 import { ServiceErrors } from './service-errors.js';
+import { SetUpChanges } from './set-up-changes.js';
 import { isPagedList, ShortPages } from './short-pages.js';
 import { Sites, type SitesParts } from './sites.js';
 import { Targets, type Claim } from './targets.js';
@@ -61,7 +62,7 @@ interface DrillParts extends SitesParts {
   readonly clusters: DrilledClusters;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
-  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny' | 'findRepeatable'>;
+  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny' | 'findRepeatable' | 'isInSetUp'>;
   readonly claim: Claim;
 }
 
@@ -97,6 +98,7 @@ export class DrillRun implements Drill, Disposable {
   readonly #pages: ShortPages;
   readonly #changes: AwsChanges;
   readonly #ownFaults = new OwnFaults();
+  readonly #setUp: SetUpChanges;
   readonly #errors = new ServiceErrors();
   readonly #tests: DrillParts['tests'];
   readonly #programs: ProgramFilter | undefined;
@@ -130,6 +132,7 @@ export class DrillRun implements Drill, Disposable {
     this.#changes = new AwsChanges(parts.findKms(), parts.clusters);
     this.#programs = programs;
     this.#tests = tests;
+    this.#setUp = new SetUpChanges(tests);
     const noteInjection = (call: ApplicationCall, action: string, effect: string): void => {
       events.faultEvent({ action, origin: ORIGIN, effect, requestId: call.requestId });
       this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
@@ -140,7 +143,9 @@ export class DrillRun implements Drill, Disposable {
       noteInjection: (call) => noteInjection(call, call.name, 'an empty page'),
     });
     const findRequest = (action: string): ApplicationCall | undefined => this.#findRequest(action);
-    this.keys = new DrilledKeys(failure, { sites, targets, findRequest, noteInjection });
+    const isSetUp = (requestId: string): boolean =>
+      [...this.#running].some((call) => call.requestId === requestId && this.#setUp.has(call));
+    this.keys = new DrilledKeys(failure, { sites, targets, findRequest, isSetUp, noteInjection });
   }
 
   get observation(): DrillObservation {
@@ -152,6 +157,7 @@ export class DrillRun implements Drill, Disposable {
       beganAtMs: this.#beganAtMs,
       lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
+      setUpChanges: this.#setUp.counts,
       completed: Object.fromEntries(this.#completed),
       ...changes,
       ...this.#errors.observation,
@@ -197,7 +203,7 @@ export class DrillRun implements Drill, Disposable {
     }
     const position = this.#noteArrival(call, options);
     const { nth } = position;
-    const injection = this.#ownFaults.covers(call) ? undefined : this.#injector?.decide(call, nth);
+    const injection = this.#isSpared(call) ? undefined : this.#injector?.decide(call, nth);
     if (injection) this.#noteInjection(call, { call: call.name, nth });
     return { injection, observe: (run) => this.#observe(call, position, run) };
   }
@@ -230,8 +236,14 @@ export class DrillRun implements Drill, Disposable {
     const caller = findCaller(call);
     this.#noteProcess(caller);
     this.#ownFaults.begin(call, caller, options);
-    this.sites.begin(call, caller, { nth, hasOwnFault: this.#ownFaults.covers(call) });
+    if (nth > 0) this.#setUp.begin(call, caller);
+    if (this.#setUp.has(call)) this.sites.skip(call, caller);
+    else this.sites.begin(call, caller, { nth, hasOwnFault: this.#ownFaults.covers(call) });
     return { nth, relation: this.#relate(call) };
+  }
+
+  #isSpared(call: ApplicationCall): boolean {
+    return this.#ownFaults.covers(call) || this.#setUp.has(call);
   }
 
   async #change(call: ApplicationCall, request: ListRequest): Promise<object> {
@@ -300,7 +312,7 @@ export class DrillRun implements Drill, Disposable {
   #findRequest(action: string): ApplicationCall | undefined {
     const running = [...this.#running];
     const call = running.findLast(({ name }) => name === action) ?? running.at(-1);
-    return call && this.#isDrilled(call) && !this.#ownFaults.covers(call) ? call : undefined;
+    return call && this.#isDrilled(call) && !this.#isSpared(call) ? call : undefined;
   }
 
   /** @returns the call's number, or 0 if it does not count */

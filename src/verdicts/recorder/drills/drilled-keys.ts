@@ -20,6 +20,8 @@ interface DrilledKeysParts {
   readonly targets: Targets;
   /** @returns the request behind a KMS action, unless the drill leaves it alone */
   readonly findRequest: (action: string) => ApplicationCall | undefined;
+  /** whether a runner's set-up or tear-down has sent this request, which is in progress */
+  readonly isSetUp: (requestId: string) => boolean;
   readonly noteInjection: (call: ApplicationCall, action: string, effect: string) => void;
 }
 
@@ -40,8 +42,10 @@ export class DrilledKeys implements KeyConditions {
     this.#parts = parts;
   }
 
-  noteCreated(kind: NewResource, id: string): void {
-    this.#created.set(id, kind);
+  noteCreated(kind: NewResource, id: string, requestId: string): void {
+    // set-up may create an alias that an earlier test had created and deleted
+    if (this.#parts.isSetUp(requestId)) this.#created.delete(id);
+    else this.#created.set(id, kind);
   }
 
   useKeyStore(action: string, keyStorePath: string): void {

@@ -45,6 +45,10 @@ export class SiteCounts {
     return this.#totals.get(toSiteId({ call, process }))?.calls ?? 0;
   }
 
+  countKeys(call: string, process: Subject | undefined): number {
+    return this.#totals.get(toSiteId({ call, process }))?.keys ?? 0;
+  }
+
   /** @returns undefined if the list has no room for a new site */
   add({ call, key, process, nth }: SiteCall): CountedSite | undefined {
     const totalsId = toSiteId({ call, process });

@@ -64,6 +64,10 @@ export class Sites {
   readonly #counts = new SiteCounts();
   readonly #sites = new WeakMap<ApplicationCall, CountedSite>();
   readonly #callers = new WeakMap<ApplicationCall, Subject | undefined>();
+  /** the processes of the calls that get no site */
+  readonly #skipped = new WeakMap<ApplicationCall, Subject | undefined>();
+  /** how many KMS keys such calls have created, by the id of their process */
+  readonly #skippedKeys = new Map<string | undefined, number>();
   /** each call's number at its site */
   readonly #numbers = new WeakMap<ApplicationCall, number>();
   readonly #tests = new WeakMap<ApplicationCall, string>();
@@ -118,16 +122,19 @@ export class Sites {
   ): void {
     if (position.nth === 0 || !canFail(call.name)) return;
     const isWatched = isPkcs11Call(call.name) && !call.args;
-    const { program } = caller;
-    const test = this.#parts.tests.findRepeatable(
-      typeof program === 'number' ? program : undefined,
-    );
+    const test = this.#findTest(caller);
     if (test !== undefined) this.#tests.set(call, test);
     const process = this.#identify(caller, test);
     this.#callers.set(call, process);
     const begun = { call, process, ...position };
     if (!isWatched || isKeyInSession(call.name)) this.#count(begun, call.args);
     else if (call.session) this.#pending.set(call.session, begun);
+  }
+
+  /** Takes the place of `begin` for a change of a runner's set-up, which gets no site. */
+  skip(call: ApplicationCall, caller: Caller): void {
+    this.#testLog?.noteCall(call.name, undefined, undefined);
+    this.#skipped.set(call, this.#identify(caller, this.#findTest(caller)));
   }
 
   /** Is told of each PKCS #11 call that has ended. */
@@ -181,9 +188,13 @@ export class Sites {
 
   /** Threads may use their keys in any order, but a program usually creates them in a fixed one. */
   noteCreatedKey(call: ApplicationCall, id: string): void {
-    const { key, process } = this.#sites.get(call) ?? {};
-    if (!key) return;
-    const name = `created key ${key.order}`;
+    const { key, process = this.#skipped.get(call) } = this.#sites.get(call) ?? {};
+    if (!key && !this.#skipped.has(call)) return;
+    const skipped = (this.#skippedKeys.get(process?.id) ?? 0) + (key ? 0 : 1);
+    this.#skippedKeys.set(process?.id, skipped);
+    // set-up's keys count too, so a key keeps its number in a run that is in doubt about its phase
+    const order = skipped + (key?.order ?? this.#counts.countKeys(call.name, process));
+    const name = `created key ${order}`;
     this.#createdKeys.set(id, { identity: `${name} ${process?.id}`, name });
   }
 
@@ -215,6 +226,10 @@ export class Sites {
   }
 
   readonly #isKnown = (id: string): boolean => this.#knownIds.has(id);
+
+  #findTest({ program }: Caller): string | undefined {
+    return this.#parts.tests.findRepeatable(typeof program === 'number' ? program : undefined);
+  }
 
   #identify(caller: Caller, test: string | undefined): Subject | undefined {
     if (!this.#parts.isByTest) return this.#processes.identify(caller);

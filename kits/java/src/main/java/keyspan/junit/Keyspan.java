@@ -81,6 +81,11 @@ public final class Keyspan implements AutoCloseable {
     return begin(Map.of("name", name, "group", true, "setUp", true));
   }
 
+  /** Tells a drill whether this JVM is now running a method such as {@code @BeforeEach}. */
+  void markSetUp(boolean isSetUp) {
+    engine.call("phase", Map.of("setUp", isSetUp));
+  }
+
   private Keyspan begin(Map<String, Object> params) {
     return new Keyspan(engine, engine.call("begin", params).getLong("test"));
   }

@@ -97,6 +97,20 @@ public final class KeyspanExtension
   }
 
   @Override
+  public void interceptBeforeEachMethod(
+      Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
+      throws Throwable {
+    runAsSetUp(call, context);
+  }
+
+  @Override
+  public void interceptAfterEachMethod(
+      Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
+      throws Throwable {
+    runAsSetUp(call, context);
+  }
+
+  @Override
   public void interceptAfterAllMethod(
       Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
       throws Throwable {
@@ -137,6 +151,17 @@ public final class KeyspanExtension
         noteFailure(failure, test, context);
         throw failure;
       }
+    }
+  }
+
+  /** Keeps a drill's failures from the changes that a test's set-up or tear-down makes. */
+  private static void runAsSetUp(Invocation<Void> call, ExtensionContext context) throws Throwable {
+    Keyspan test = context.getStore(NAMESPACE).get(Keyspan.class, Keyspan.class);
+    test.markSetUp(true);
+    try {
+      call.proceed();
+    } finally {
+      test.markSetUp(false);
     }
   }
 
