@@ -86,8 +86,9 @@ export async function openOperatorSocket(
     ...clockHandlers(clock, events, async () => undefined),
     ...xks.handlers(),
     ...tracing.handlers,
-    ...context.tests.handlers(() =>
-      config.ephemeral ? clusters.own?.users.locks.failedLogins : undefined,
+    ...context.tests.handlers(
+      () => (config.ephemeral ? clusters.own?.users.locks.failedLogins : undefined),
+      async () => await (context.faults?.drill && tracing.tracer.settle()),
     ),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...turnHandlers(),

@@ -30,6 +30,7 @@ import { MANY_STEPS } from '../support/step.js';
 import { choose } from './chosen-tests.js';
 import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
+import { expectHooksLeftOut, NORMAL_RUN } from './set-up-changes.js';
 
 const PUPPETS = packageFile('test/kits/puppets');
 const PAGE = readFileSync(packageFile('docs/guides/test-kits.md'), 'utf8');
@@ -164,6 +165,12 @@ describe('the Python kit', () => {
   test('copes with long lines, and with a command that hangs or ends', MANY_STEPS, async () => {
     const pytest = [bin('python'), '-m', 'pytest', 'test_engine.py'];
     expect(await outputIn(folder, pytest, { PATH })).toContain('4 passed');
+  });
+
+  test("keeps a drill from its fixtures' changes", MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', 'test_hooks.py'];
+    await outputOfFailure(folder, [bin('keyspan'), ...NORMAL_RUN, ...pytest], { PATH });
+    expectHooksLeftOut(folder);
   });
 
   test('repeats only the tests that a drill needs, and in one process', MANY_STEPS, async () => {
@@ -310,6 +317,12 @@ describe('the Java kit', () => {
     });
     expect(output).toMatch(/Tests run: 1, .* in AgainTest/);
     expect(output).not.toMatch(/FailoverTest|Running Unneeded/);
+  });
+
+  test("keeps a drill from its hooks' changes", MANY_STEPS, async () => {
+    const command = [keyspan(), ...NORMAL_RUN, ...mvn, 'surefire:test', '-Dtest=Hooks'];
+    await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
+    expectHooksLeftOut(folder);
   });
 
   test('does not share with the other jobs of a CI agent', MANY_STEPS, async () => {

@@ -12,6 +12,7 @@ import { sample } from '../support/sample.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { choose } from './chosen-tests.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
+import { expectHooksLeftOut, JAVASCRIPT_SUITE, NORMAL_RUN } from './set-up-changes.js';
 import { UnpackedTarball } from './vitest-project.js';
 
 const VITEST = 'node_modules/vitest/vitest.mjs';
@@ -114,6 +115,24 @@ test.for(sample(VERSIONS, 1))(
       .ended;
     expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed .*\(4\)/);
     expect(code).toBe(0);
+  },
+);
+
+test.for(
+  sample(
+    VERSIONS.filter(([, , wanted]) => wanted !== OLDEST),
+    1,
+  ),
+)(
+  'a drill leaves the changes of hooks alone with %s',
+  MANY_STEPS,
+  async ([, pool, wanted], context) => {
+    const project = await provide(wanted, context);
+    const imports = "import { connectKeyspan } from 'keyspan/testing';";
+    write(project, 'hooks/own.spec.mjs', imports + JAVASCRIPT_SUITE);
+    const vitest = ['node', VITEST, 'run', 'hooks/', '--globals', ...pool];
+    await start(project, ['node', tarball.command, ...NORMAL_RUN, ...vitest]).ended;
+    expectHooksLeftOut(project);
   },
 );
 

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { choose } from '../kits/chosen-tests.js';
+import { expectHooksLeftOut, JAVASCRIPT_SUITE, NORMAL_RUN } from '../kits/set-up-changes.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
@@ -304,6 +305,11 @@ describe('a program', () => {
     expect(await outputIn(project, ['node', program, 'chosen'], inDrill)).toMatch(
       /Tests: +1 skipped, 1 passed/,
     );
+
+    writeFileSync(join(project, 'hooks.test.js'), JEST_HOOKS + JAVASCRIPT_SUITE);
+    const drill = ['node_modules/.bin/keyspan', ...NORMAL_RUN, 'node', program, 'hooks'];
+    await outputIn(project, drill, ONE_HSM).catch(String);
+    expectHooksLeftOut(project);
 
     writeFileSync(join(project, 'reasons.test.js'), JEST_HOOKS + JEST_FAILURES);
     const words = `node ${program} reasons --json --outputFile results.json || true`;

@@ -138,7 +138,8 @@ export class KitMethods {
     const { home, accountId: id, aws, env, pkcs11 } = this.#installation.keyspan;
     const { files } = this.#installation;
     const account = this.#describeAccount({ id, aws, env });
-    return { home, pkcs11, files, variables: INPUT_VARIABLES, account };
+    const drill = this.#mark && { drill: true };
+    return { home, pkcs11, files, variables: INPUT_VARIABLES, account, ...drill };
   }
 
   async call(wanted: unknown, given: unknown): Promise<object | void> {

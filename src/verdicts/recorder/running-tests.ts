@@ -151,8 +151,11 @@ export class RunningTests implements RestoreGuard {
     this.#restores.requireRestorable(snapshot);
   }
 
-  /** @param findLogins returns nothing if failed logins must never be reset */
-  handlers(findLogins = (): FailedLogins | undefined => undefined) {
+  /**
+   * @param findLogins returns nothing if failed logins must never be reset
+   * @param settle waits until a drill has seen the calls of the phase that is ending
+   */
+  handlers(findLogins = (): FailedLogins | undefined => undefined, settle?: () => Promise<void>) {
     const resetLogins = async (): Promise<void> => {
       // a reset changes the users, and so would prevent the restore of a dead test's snapshot
       if (this.#restores.isAnyInherited) return;
@@ -166,6 +169,7 @@ export class RunningTests implements RestoreGuard {
     };
     return {
       TestBegin: async ({ owner, ...test }) => {
+        await settle?.();
         findLogins()?.watch((failure) => this.#noteFailedLogin(failure));
         return this.#addWarnings((await clearDead(owner)) ?? this.#begin(test, owner));
       },
@@ -180,6 +184,7 @@ export class RunningTests implements RestoreGuard {
         return {};
       },
       TestPhase: async ({ isSetUp, ...worker }) => {
+        await settle?.();
         this.#phases.mark(worker, { isSetUp });
         return {};
       },
@@ -207,6 +212,7 @@ export class RunningTests implements RestoreGuard {
         };
       },
       TestEnd: async ({ id }) => {
+        await settle?.();
         this.#release(id);
         // the test keeps its claim during the reset
         await resetLogins();

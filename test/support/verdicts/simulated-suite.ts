@@ -16,6 +16,8 @@ export interface Scene {
     key: { alias: string } | { id: string },
     error?: string,
   ) => Promise<void>;
+  /** Runs a test's fixture, or its tear-down. */
+  readonly inHook: (hook: () => Promise<unknown>) => Promise<unknown>;
   /** what the tests of one run share */
   readonly state: Record<string, unknown>;
 }
@@ -30,15 +32,17 @@ export interface Suite {
   readonly runner?: 'silent' | 'stubborn' | 'coverage';
 }
 
+const NOT_FOUND = 'NotFoundException';
 const RETRIED = new Set(['ThrottlingException', 'KMSInternalException']);
 
 async function runSuite(suite: Suite, request, chosen: readonly string[] | undefined) {
   let current: string | undefined;
+  let isInHook = false;
   const findName = () => (suite.runner === 'silent' ? undefined : current);
   using run = new DrillRun(request.failure, {
     isByTest: request.isByTest,
     events: { faultEvent: () => undefined },
-    tests: { findName, findRepeatable: findName, hasSeenAny: true },
+    tests: { findName, findRepeatable: findName, isInSetUp: () => isInHook, hasSeenAny: true },
     claim: () => true,
     clusters: { all: [] },
     findKms: () => ({
@@ -48,12 +52,18 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     }),
   });
   const random = randomUUID();
+  const perform = ({ name, requestId }: ApplicationCall, { identity }): void => {
+    if (name === 'kms:CreateKey') run.keys.noteCreated('key', identity, requestId);
+    else if (run.keys.hides('key', name.replace('kms:', ''), identity))
+      throw Object.assign(new Error(NOT_FOUND), { code: NOT_FOUND });
+  };
   const send: Scene['send'] = async (action, key, error) => {
     const params =
       'alias' in key ? { identity: key.alias, name: key.alias } : { identity: key.id + random };
     const call: ApplicationCall = {
       name: `kms:${action}`,
       kms: { params, region: '' },
+      requestId: randomUUID(),
       program: 'runner',
       programName: 'runner',
     };
@@ -62,10 +72,14 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     if (injection) call.fault = injection.origin;
     const code = injection?.action.code ?? error;
     const failure = Object.assign(new Error(code), { code });
-    const answer = step.observe(() => (code ? Promise.reject(failure) : undefined));
+    const answer = step.observe(() => (code ? Promise.reject(failure) : perform(call, params)));
     await (RETRIED.has(code) ? answer.catch(() => send(action, key, error)) : answer);
   };
-  const scene = { send, state: {} };
+  const inHook: Scene['inHook'] = (hook) => {
+    isInHook = true;
+    return hook().finally(() => (isInHook = false));
+  };
+  const scene = { send, inHook, state: {} };
   const log = new OutputLog();
   const all = Object.keys(suite.tests);
   const names = all.filter(
@@ -108,5 +122,6 @@ export async function drillSuite(suite: Suite, plan: DrillPlan = {}) {
   const rows = collector.rows.flatMap(({ failure, place, places, result, violation }) =>
     (places ?? [place]).map((name) => `${failure} at ${name}: ${violation ?? result}`),
   );
-  return { rows: rows.sort(), executions, repeated: collector.subsets?.summary };
+  const repeated = collector.subsets?.summary;
+  return { rows: rows.sort(), executions, repeated, coverage: coverage.report };
 }

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { formatWorkerTag } from '../../../src/protocol/keyspan/test-actions.js';
 import { RunningTests } from '../../../src/verdicts/recorder/running-tests.js';
 
@@ -79,3 +79,41 @@ test.each([
   const { tests } = await begin({ pid: 1, ...first }, { pid: 1, ...second });
   expect(tests.findRepeatable(1)).toBe(expected);
 });
+
+const HOOKS = { pid: 1, isSetUp: true };
+
+test.each([
+  ['a test', [{ pid: 1 }], [], false],
+  ['no test', [], [], false],
+  ["a test's hook", [{ pid: 1 }], [{ pid: 1 }], true],
+  ['a hook outside the tests', [HOOKS], [], true],
+  ['a hook before the test begins', [], [{ pid: 1 }], true],
+  ['a test beside set-up', [HOOKS, { pid: 1 }], [], false],
+  ["a hook beside another process's test", PROCESSES, [{ pid: 1 }], true],
+  ["a test beside another process's hook", PROCESSES, [{ pid: 2 }], false],
+  ["a stranger beside another process's hook", [{ pid: 2 }], [{ pid: 2 }], false],
+  ['one of two threads in a hook', THREADS, [THREADS[0]], false],
+  ['both threads in hooks', THREADS, THREADS, true],
+  ['one of two parallel tests in a hook', NESTED, [{ pid: 1 }], false],
+])('whether %s is certain to be set-up', async (_, running, marked, expected) => {
+  expect((await enter(running, marked)).isInSetUp(1)).toBe(expected);
+});
+
+test("a hook's child is set-up, unless it may be serving another worker's test", async () => {
+  const shell = spawn('sh', ['-c', 'exec 3<&0; cat <&3 & echo $!; wait']);
+  onTestFinished(() => void shell.stdin.end());
+  const child = Number(await once(shell.stdout, 'data'));
+  const worker = { pid: shell.pid };
+  expect((await enter([worker], [worker])).isInSetUp(child)).toBe(true);
+  expect((await enter([worker, { pid: 2 }], [worker])).isInSetUp(child)).toBe(false);
+});
+
+/** @param marked the workers that are in a hook */
+async function enter(running: readonly object[], marked: readonly object[]) {
+  const tests = new RunningTests();
+  const { TestBegin, TestPhase } = tests.handlers();
+  for (const worker of running)
+    await TestBegin({ owner: process.pid, isGroup: false, name: 'a', ...worker });
+  for (const worker of marked) await TestPhase({ ...worker, isSetUp: true });
+  return tests;
+}

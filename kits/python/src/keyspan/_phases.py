@@ -17,7 +17,7 @@ class Phases:
         self._is_set_up = True
 
     def report_to(self, engine: Engine) -> None:
-        self._engine = engine
+        self._engine = engine if engine.started.get("drill") else None
         self._mark(set_up=self._is_set_up)
 
     def _mark(self, *, set_up: bool) -> None:

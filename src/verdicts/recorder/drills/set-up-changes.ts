@@ -20,8 +20,8 @@ export class SetUpChanges {
 
   /** Is told of each call when it arrives, because its phase may be over when it ends. */
   begin(call: ApplicationCall, { program }: Caller): void {
-    if (typeof program !== 'number' || !isPlainChange(call.name)) return;
-    if (!this.#tests.isInSetUp(program)) return;
+    const pid = typeof program === 'number' ? program : undefined;
+    if (!isPlainChange(call.name) || !this.#tests.isInSetUp(pid)) return;
     this.#calls.add(call);
     this.#counts.set(call.name, (this.#counts.get(call.name) ?? 0) + 1);
   }

@@ -83,7 +83,9 @@ public final class Keyspan implements AutoCloseable {
 
   /** Tells a drill whether this JVM is now running a method such as {@code @BeforeEach}. */
   void markSetUp(boolean isSetUp) {
-    engine.call("phase", Map.of("setUp", isSetUp));
+    if (engine.started.has("drill")) {
+      engine.call("phase", Map.of("setUp", isSetUp));
+    }
   }
 
   private Keyspan begin(Map<String, Object> params) {
