@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { readReport } from '../support/faults/drill-command.js';
 
-/** The arguments of a drill that ends after its normal run, because its failure does not apply. */
-export const NORMAL_RUN = ['drill', '--hsms=1', '--only=hsm-degraded', '--report=drill.json', '--'];
+/** The arguments of a drill that only lists its places, because none has this name. */
+export const NORMAL_RUN =
+  'drill --hsms=1 --only=response-lost --place=none --report=drill.json --'.split(' ');
 
 const OF_HOOKS = ['CreateAlias', 'CreateKey', 'DeleteAlias', 'ScheduleKeyDeletion'];
 
@@ -14,6 +15,8 @@ export function expectHooksLeftOut(project: string): void {
   expect(normal, normal.output).toMatchObject({ code: 0, calls: { 'kms:EnableKey': 2 } });
   const leftOut = untried.filter(({ reason }) => reason === 'set-up').map(({ call }) => call);
   expect(leftOut).toEqual(OF_HOOKS.map((action) => `kms:${action}`));
+  const drilled = untried.filter(({ reason }) => reason !== 'set-up').map(({ call }) => call);
+  expect([...new Set(drilled)]).toEqual(['kms:EnableKey']);
 }
 
 /** For vitest and Jest. It needs `connectKeyspan`. */
@@ -23,9 +26,14 @@ const send = async (action, params) => void (await client.call(action, params));
 beforeAll(async () => {
   connected = await connectKeyspan();
   client = await connected.client();
-  ({ KeyId } = (await client.call('CreateKey')).KeyMetadata);
+  ({ KeyId } = (await client.call('CreateKey')).result.KeyMetadata);
 }, 60_000);
 beforeEach(() => send('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId }));
-for (const name of 'ab') test(name, () => send('EnableKey', { KeyId }));
+test('a', () => send('EnableKey', { KeyId }));
+describe('inner', () => {
+  beforeEach(() => send('CreateKey'));
+  afterEach(() => send('CreateKey'));
+  test('b', () => send('EnableKey', { KeyId }));
+});
 afterEach(() => send('DeleteAlias', { AliasName: 'alias/a' }));
 afterAll(() => send('ScheduleKeyDeletion', { KeyId }).then(() => connected.stop()));`;

@@ -1,39 +1,57 @@
-// Tells a drill when the `beforeEach` and `afterEach` hooks of a test run. No hook of vitest comes
-// between those and the test, so this wraps the test's function.
-import type { RunnerTestCase } from 'vitest';
+// Tells a drill when no test's own function is running. The kit's hooks come before all of the
+// project's, so this adds hooks that are the nearest to each test.
+import type { RunnerTestCase, RunnerTestFile, RunnerTestSuite, TestContext } from 'vitest';
 import type { SetUpMarker } from '../set-up-marker.js';
-import { isConcurrent } from './tasks.js';
-import { NO_TIMEOUT, type HookContext } from './test-file.js';
+import { listSuites } from './tasks.js';
 
-type TestFunction = () => unknown;
+type Hook = (context: TestContext) => Promise<void>;
 
-/** The part of vitest's `TestRunner` that this file uses. It is new in vitest 4.1. */
-export interface TestFunctions {
-  readonly getTestFn?: (task: RunnerTestCase) => TestFunction | undefined;
-  readonly setTestFn?: (task: RunnerTestCase, run: TestFunction) => unknown;
+interface Hooks {
+  push(hook: Hook): unknown;
+  unshift(hook: Hook): unknown;
 }
 
-/** a test that is retried keeps its function */
-const wrappers = new WeakSet<TestFunction>();
+/** The part of vitest's `TestRunner` that this file uses. It is new in vitest 4.1. */
+export interface SuiteHooks {
+  getSuiteHooks(suite: RunnerTestSuite): Record<'beforeEach' | 'afterEach', Hooks>;
+}
 
-/** Call it before the project's hooks. Those of a concurrent test count as part of the test. */
-export async function markHooks(
-  { task, onTestFinished }: HookContext,
-  { getTestFn, setTestFn }: TestFunctions,
-  mark: SetUpMarker,
-): Promise<void> {
-  const run = getTestFn?.(task);
-  if (!run || !setTestFn || isConcurrent(task)) return;
-  const wrapper = async (): Promise<unknown> => {
-    await mark({ isSetUp: false });
-    try {
-      return await run();
-    } finally {
-      await mark({ isSetUp: true });
+export class HookPhases {
+  readonly #mark: SetUpMarker;
+  readonly #running = new Set<RunnerTestCase>();
+  /** concurrent tests begin and end at any time, so the marks take turns */
+  #lastMark: Promise<unknown> = Promise.resolve();
+
+  constructor(mark: SetUpMarker) {
+    this.#mark = mark;
+  }
+
+  async begin(file: RunnerTestFile, runner: SuiteHooks): Promise<void> {
+    const leave: Hook = async ({ task }) => {
+      if (this.#running.delete(task)) await this.#send({ isSetUp: this.#running.size === 0 });
+    };
+    for (const suite of listSuites(file)) {
+      const { beforeEach, afterEach } = runner.getSuiteHooks(suite);
+      beforeEach.push(async ({ task }) => {
+        // the hooks of an inner suite are still to come
+        if (!suite.tasks.includes(task)) return;
+        this.#running.add(task);
+        await this.#send({ isSetUp: false });
+      });
+      // the setting `sequence.hooks` decides which end comes first
+      afterEach.unshift(leave);
+      afterEach.push(leave);
     }
-  };
-  wrappers.add(wrapper);
-  if (!wrappers.has(run)) setTestFn(task, wrapper);
-  onTestFinished(() => mark({ isSetUp: false }), NO_TIMEOUT);
-  await mark({ isSetUp: true });
+    await this.#send({ isSetUp: true });
+  }
+
+  async end(): Promise<void> {
+    await this.#send({ isSetUp: false });
+  }
+
+  #send(phase: Parameters<SetUpMarker>[0]): Promise<void> {
+    const sending = this.#lastMark.then(() => this.#mark(phase));
+    this.#lastMark = sending.catch(() => undefined);
+    return sending;
+  }
 }

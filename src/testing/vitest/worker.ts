@@ -9,11 +9,11 @@ import { tryOr } from '../../core/fallback.js';
 import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import { Keyspan, type TestAccount } from '../keyspan.js';
-import { createSetUpMarker, type SetUpMarker } from '../set-up-marker.js';
+import { createSetUpMarker } from '../set-up-marker.js';
 import type { Runner } from '../test-scope.js';
 import { leaveOutTests } from './chosen-tests.js';
 import type { FailedStart, Handover } from './handover.js';
-import { markHooks, type TestFunctions } from './hook-phases.js';
+import { HookPhases, type SuiteHooks } from './hook-phases.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
 import { setVariables } from './variables.js';
@@ -36,7 +36,7 @@ const OWN_PROJECT =
 
 let handover: Handover | undefined;
 let file: TestFile | undefined;
-let mark: SetUpMarker | undefined;
+let phases: HookPhases | undefined;
 
 /** Points the worker's clients at the installation, before a file of tests is imported. */
 export function prepareWorker(given: Handover | FailedStart): void {
@@ -57,30 +57,29 @@ export async function connect(): Promise<Keyspan> {
   }
 }
 
-export async function beginFile(task: RunnerTestFile): Promise<void> {
+export async function beginFile(task: RunnerTestFile, hooks?: SuiteHooks): Promise<void> {
   await endFile();
   leaveOutTests(task);
   const installation = await connect();
-  mark = createSetUpMarker(installation.home, describeRunner());
   file = new TestFile(task, installation, describeRunner());
   await file.begin();
+  const mark = createSetUpMarker(installation.home, describeRunner());
+  if (!mark || !hooks) return;
+  phases = new HookPhases(mark);
+  await phases.begin(task, hooks);
 }
 
 export async function endFile(): Promise<void> {
   const ending = file;
   file = undefined;
   await ending?.end();
+  await phases?.end();
+  phases = undefined;
 }
 
 export async function beginTest(context: HookContext): Promise<Keyspan> {
   if (!file) throw new KeyspanError('KeyspanUsage', NO_PLUGIN);
   return await file.beginTest(context);
-}
-
-/** Like `beginTest`, for the hook that comes before the project's own. */
-export async function beginHooks(context: HookContext, runner: TestFunctions = {}): Promise<void> {
-  await beginTest(context);
-  if (mark) await markHooks(context, runner, mark);
 }
 
 /** Creates an empty account, which the worker's variables name while `use` runs. */
