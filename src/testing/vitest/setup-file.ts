@@ -1,4 +1,6 @@
 // Runs in a worker before each file of tests. Its hooks come before all of the project's.
+// An older vitest lacks `TestRunner`, so that cannot be imported by its name.
+import * as vitest from 'vitest';
 import { afterAll, beforeAll, beforeEach, inject, type RunnerTestFile } from 'vitest';
 import type { FailedStart, Handover } from './handover.js';
 import { beginFile, beginTest, endFile, HANDOVER, NO_TIMEOUT, prepareWorker } from './worker.js';
@@ -9,7 +11,7 @@ prepareWorker((inject as (name: string) => Handover | FailedStart)(HANDOVER));
 // parameters as a list of fixtures, so this function has none.
 beforeAll(function () {
   // oxlint-disable-next-line prefer-rest-params
-  return beginFile([...arguments].at(-1) as RunnerTestFile);
+  return beginFile([...arguments].at(-1) as RunnerTestFile, vitest.TestRunner);
 }, NO_TIMEOUT);
 
 beforeEach(async ({ task, onTestFinished }) => {

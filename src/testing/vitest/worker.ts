@@ -9,9 +9,11 @@ import { tryOr } from '../../core/fallback.js';
 import { formatWorkerTag } from '../../protocol/keyspan/test-actions.js';
 import { explainEndedDaemon } from '../ended-daemon.js';
 import { Keyspan, type TestAccount } from '../keyspan.js';
+import { createSetUpMarker } from '../set-up-marker.js';
 import type { Runner } from '../test-scope.js';
 import { leaveOutTests } from './chosen-tests.js';
 import type { FailedStart, Handover } from './handover.js';
+import { HookPhases, type SuiteHooks } from './hook-phases.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
 import { setVariables } from './variables.js';
@@ -34,6 +36,7 @@ const OWN_PROJECT =
 
 let handover: Handover | undefined;
 let file: TestFile | undefined;
+let phases: HookPhases | undefined;
 
 /** Points the worker's clients at the installation, before a file of tests is imported. */
 export function prepareWorker(given: Handover | FailedStart): void {
@@ -54,17 +57,24 @@ export async function connect(): Promise<Keyspan> {
   }
 }
 
-export async function beginFile(task: RunnerTestFile): Promise<void> {
+export async function beginFile(task: RunnerTestFile, hooks?: SuiteHooks): Promise<void> {
   await endFile();
   leaveOutTests(task);
-  file = new TestFile(task, await connect(), describeRunner());
+  const installation = await connect();
+  file = new TestFile(task, installation, describeRunner());
   await file.begin();
+  const mark = createSetUpMarker(installation.home, describeRunner());
+  if (!mark || !hooks) return;
+  phases = new HookPhases(mark);
+  await phases.begin(task, hooks);
 }
 
 export async function endFile(): Promise<void> {
   const ending = file;
   file = undefined;
   await ending?.end();
+  await phases?.end();
+  phases = undefined;
 }
 
 export async function beginTest(context: HookContext): Promise<Keyspan> {

@@ -21,6 +21,7 @@ import {
 } from '../../protocol/keyspan/test-actions.js';
 import { LoginSuspects } from './login-suspects.js';
 import { PendingRestores } from './pending-restores.js';
+import { SetUpPhases } from './set-up-phases.js';
 import { findSocketOwner } from './socket-owner.js';
 import { StrayRequests, type AnsweredRequest } from './stray-requests.js';
 
@@ -80,6 +81,7 @@ export class RunningTests implements RestoreGuard {
   readonly #restores = new PendingRestores();
   readonly #suspects = new LoginSuspects();
   readonly #strays = new StrayRequests();
+  readonly #phases = new SetUpPhases();
   /** the warnings that dead workers could not show */
   readonly #warnings: string[] = [];
   /** the last test whose worker died during its claim, without saying what to undo */
@@ -107,6 +109,11 @@ export class RunningTests implements RestoreGuard {
     const surrounds = (test: RunningTest): boolean =>
       test === newest || test.isSetUp === true || newest.name.startsWith(`${test.name}/`);
     return candidates.every(surrounds) ? newest.name : undefined;
+  }
+
+  /** Whether a process is certain to be working for a runner's set-up or tear-down. */
+  isInSetUp(pid: number | undefined): boolean {
+    return this.#phases.includes(pid, this.#all());
   }
 
   /** The test that has sent a request, if that is certain. */
@@ -149,8 +156,11 @@ export class RunningTests implements RestoreGuard {
     this.#restores.requireRestorable(snapshot);
   }
 
-  /** @param findLogins returns nothing if failed logins must never be reset */
-  handlers(findLogins = (): FailedLogins | undefined => undefined) {
+  /**
+   * @param findLogins returns nothing if failed logins must never be reset
+   * @param settle waits until a drill has seen the calls of the phase that is ending
+   */
+  handlers(findLogins = (): FailedLogins | undefined => undefined, settle?: () => Promise<void>) {
     const resetLogins = async (): Promise<void> => {
       // a reset changes the users, and so would prevent the restore of a dead test's snapshot
       if (this.#restores.isAnyInherited) return;
@@ -164,6 +174,7 @@ export class RunningTests implements RestoreGuard {
     };
     return {
       TestBegin: async ({ owner, ...test }) => {
+        await settle?.();
         findLogins()?.watch((failure) => this.#noteFailedLogin(failure));
         return this.#addWarnings((await clearDead(owner)) ?? this.#begin(test, owner));
       },
@@ -175,6 +186,11 @@ export class RunningTests implements RestoreGuard {
         const test = this.#require(id);
         test.steps = steps;
         this.#restores.noteSteps(id, test, steps);
+        return {};
+      },
+      TestPhase: async ({ isSetUp, ...worker }) => {
+        await settle?.();
+        this.#phases.mark(worker, { isSetUp });
         return {};
       },
       TestAbandon: async ({ owner }) => ({ orphans: this.#abandon(owner) }),
@@ -202,6 +218,7 @@ export class RunningTests implements RestoreGuard {
         };
       },
       TestEnd: async ({ id }) => {
+        await settle?.();
         this.#release(id);
         // the test keeps its claim during the reset
         await resetLogins();

@@ -12,7 +12,7 @@ import {
   type StrayRequest,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
-import { listAncestry } from './login-suspects.js';
+import { listAncestry } from './ancestry.js';
 import { findSocketOwner } from './socket-owner.js';
 
 interface Test extends Worker {

@@ -81,6 +81,13 @@ public final class Keyspan implements AutoCloseable {
     return begin(Map.of("name", name, "group", true, "setUp", true));
   }
 
+  /** Tells a drill whether this JVM is now running a method such as {@code @BeforeEach}. */
+  void markSetUp(boolean isSetUp) {
+    if (engine.started.has("drill")) {
+      engine.call("phase", Map.of("setUp", isSetUp));
+    }
+  }
+
   private Keyspan begin(Map<String, Object> params) {
     return new Keyspan(engine, engine.call("begin", params).getLong("test"));
   }

@@ -1,0 +1,39 @@
+// Each kit has a suite whose hooks and test make one change each.
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { readReport } from '../support/faults/drill-command.js';
+
+/** The arguments of a drill that only lists its places, because none has this name. */
+export const NORMAL_RUN =
+  'drill --hsms=1 --only=response-lost --place=none --report=drill.json --'.split(' ');
+
+const OF_HOOKS = ['CreateAlias', 'CreateKey', 'DeleteAlias', 'ScheduleKeyDeletion'];
+
+/** Only the test's own change, `EnableKey`, is left to the drill. */
+export function expectHooksLeftOut(project: string): void {
+  const { normal, untried } = readReport(join(project, 'drill.json'));
+  expect(normal, normal.output).toMatchObject({ code: 0, calls: { 'kms:EnableKey': 2 } });
+  const leftOut = untried.filter(({ reason }) => reason === 'set-up').map(({ call }) => call);
+  expect(leftOut).toEqual(OF_HOOKS.map((action) => `kms:${action}`));
+  const drilled = untried.filter(({ reason }) => reason !== 'set-up').map(({ call }) => call);
+  expect([...new Set(drilled)]).toEqual(['kms:EnableKey']);
+}
+
+/** For vitest and Jest. It needs `connectKeyspan`. */
+export const JAVASCRIPT_SUITE = `
+let connected, client, KeyId;
+const send = async (action, params) => void (await client.call(action, params));
+beforeAll(async () => {
+  connected = await connectKeyspan();
+  client = await connected.client();
+  ({ KeyId } = (await client.call('CreateKey')).result.KeyMetadata);
+}, 60_000);
+beforeEach(() => send('CreateAlias', { AliasName: 'alias/a', TargetKeyId: KeyId }));
+test('a', () => send('EnableKey', { KeyId }));
+describe('inner', () => {
+  beforeEach(() => send('CreateKey'));
+  afterEach(() => send('CreateKey'));
+  test('b', () => send('EnableKey', { KeyId }));
+});
+afterEach(() => send('DeleteAlias', { AliasName: 'alias/a' }));
+afterAll(() => send('ScheduleKeyDeletion', { KeyId }).then(() => connected.stop()));`;
