@@ -9,7 +9,7 @@ import type { Command } from '../command.js';
 import { expectErrorsOption, failOnWasteOption, noRequireWaitsOption } from './verdict-options.js';
 
 interface Options extends SharedOptions, Omit<ReportPlan, 'source' | 'json'> {
-  readonly dir?: string;
+  readonly dirs: readonly string[];
   readonly policy?: boolean;
   readonly reset?: boolean;
 }
@@ -34,8 +34,8 @@ export function define(program: Command): void {
   program
     .add('report', 'check the calls recorded so far, or print the IAM policy that they need')
     .argument(
-      '[dir]',
-      'a folder with recorded calls; an installation writes one if you start it with --reports',
+      '[dirs...]',
+      'folders with recorded calls; an installation writes one if you start it with --reports',
     )
     .addOption(policy.conflicts(OF_CHECK))
     .option(
@@ -53,7 +53,8 @@ export function define(program: Command): void {
     .handle(report);
 }
 
-async function report({ dir, home, policy, reset, ...plan }: Options): Promise<number> {
+async function report({ dirs, home, policy, reset, ...plan }: Options): Promise<number> {
+  const [dir, ...further] = dirs;
   if (plan.as === '') refuse('--as is empty. Give role/NAME, a user, an ARN, or root.');
   if (dir !== undefined && home !== undefined) refuse('Give either a folder or --home.');
   if (reset) {
@@ -64,5 +65,6 @@ async function report({ dir, home, policy, reset, ...plan }: Options): Promise<n
     return EXIT.ok;
   }
   const { reportFindings, reportPolicy } = await import('../../verdicts/report/report.js');
-  return await (policy ? reportPolicy : reportFindings)({ ...plan, source: dir ?? findHome(home) });
+  const source = dir === undefined ? findHome(home) : ([dir, ...further] as const);
+  return await (policy ? reportPolicy : reportFindings)({ ...plan, source });
 }

@@ -188,7 +188,16 @@ export class CloudHsmCheck {
         }),
       );
       const firstCall = { ...describeCall(finished), ...(test !== undefined && { test }) };
-      const finding = { rule, kind, subject, outcome, reason, advice, count: 1, firstCall };
+      const finding: Finding = {
+        rule,
+        kind,
+        subject,
+        outcome,
+        reason,
+        advice,
+        count: 1,
+        firstCall,
+      };
       return isFixture ? { ...finding, kind: 'token', advice: UTIL_ADVICE } : finding;
     });
   }

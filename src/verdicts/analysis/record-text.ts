@@ -78,8 +78,8 @@ export function describeGap({ kind, subject, caller = '', count: times }: Gap): 
       );
     case 'idle-installation':
       return (
-        line`The newest record, ${subject}, saw no application, ` +
-        'and the others in its folder are older. If that is intended, delete that file.'
+        line`The newest record, ${subject}, saw no application, and the others are older. ` +
+        "If that is intended, delete that file. For shards, name each shard's folder."
       );
     case 'earlier-start':
       return `What happened before Keyspan was restarted. ${KEEP_RECORDS}`;

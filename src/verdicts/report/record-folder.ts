@@ -1,6 +1,6 @@
-// Reads the folder of `--reports` as one record.
+// Reads the folders of `--reports` as one record.
 import { readdirSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
 import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -15,23 +15,33 @@ import {
 } from '../analysis/record-file.js';
 import { mergeRecords } from '../runner/merge-records.js';
 
+export type Folders = readonly [string, ...string[]];
 type FoundRecord = SavedRecord & { readonly path: string };
 
-/** @throws KeyspanError KeyspanRefused if there is no record, or the errors of `readRecordFile` */
-export function readFolder(folder: string): OwnRecord {
-  const all = listPaths(folder).map((path): FoundRecord => ({ ...readRecordFile(path), path }));
-  const [first, ...others] = all;
-  if (!first) {
-    const message = line`${folder} has no record. Mount it at /reports, or give it to --reports.`;
-    throw new KeyspanError('KeyspanRefused', message);
-  }
+/**
+ * Each folder is judged for outdated records alone, because an idle shard may start after all the
+ * others have ended.
+ * @throws KeyspanError KeyspanRefused if a folder has no record, or the errors of `readRecordFile`
+ */
+export function readFolders([folder, ...further]: Folders): OwnRecord {
+  const [ofFirst, ofOthers] = [readFolder(folder), further.map(readFolder)];
+  const [first, ...others] = [...ofFirst, ...ofOthers.flat()];
+  const all = [first, ...others];
   if (others.length > 0)
     note(`Read ${all.length} records, of which ${all.filter(isIdle).length} saw no application.`);
   const record = mergeRecords([first.record, ...others.map((other) => other.record)]);
+  const idleRuns = [ofFirst, ...ofOthers].flatMap(findIdleRun);
   return {
-    record: { ...record, gaps: [...record.gaps, ...findIdleRuns(all)] },
+    record: { ...record, gaps: [...record.gaps, ...idleRuns] },
     permissions: joinPermissions(all.map(({ permissions }) => permissions)),
   };
+}
+
+function readFolder(folder: string): [FoundRecord, ...FoundRecord[]] {
+  const [first, ...others] = listPaths(folder).map((path) => ({ ...readRecordFile(path), path }));
+  if (first) return [first, ...others];
+  const message = line`${folder} has no record. Mount it at /reports, or give it to --reports.`;
+  throw new KeyspanError('KeyspanRefused', message);
 }
 
 /** CI systems put the files of each job in a folder of their own. */
@@ -49,13 +59,9 @@ function isIdle({ record }: SavedRecord): boolean {
   return !hasCalls && !hasRequests;
 }
 
-/** A job may start after all others have ended, so only the records of one folder are compared. */
-const findIdleRuns = (all: readonly FoundRecord[]): Gap[] =>
-  [...Map.groupBy(all, ({ path }) => dirname(path)).values()].flatMap(findIdleRun);
-
 /**
- * An earlier run is no evidence for one that never reached Keyspan. An idle machine is harmless
- * if another installation has seen an application since its start.
+ * An earlier run is no evidence for one that never reached Keyspan. An idle machine or job is
+ * harmless if another installation has seen an application since its start.
  */
 function findIdleRun(all: readonly FoundRecord[]): Gap[] {
   const newest = all.reduce((a, b) => (b.beganAtMs > a.beganAtMs ? b : a));

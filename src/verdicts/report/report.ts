@@ -17,7 +17,7 @@ import { refuse } from '../runner/plan.js';
 import { describeFatalGaps, formatRemark, listRemarks } from '../analysis/record-text.js';
 import { clearReports } from '../runner/report-file.js';
 import { isCaller, selectCaller } from './one-caller.js';
-import { readFolder } from './record-folder.js';
+import { readFolders, type Folders } from './record-folder.js';
 import { RECORD_SUFFIX } from '../analysis/record-file.js';
 import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from '../analysis/used-policies.js';
 
@@ -25,8 +25,8 @@ export interface ReportPlan extends Pick<
   CheckPlan,
   'report' | 'junit' | 'baseline' | 'expectErrors' | 'failOnWaste' | 'all'
 > {
-  /** the folder of `--reports`, or else a running installation */
-  readonly source: string | Home;
+  /** the folders of `--reports`, or else a running installation */
+  readonly source: Folders | Home;
   readonly as?: string | undefined;
   readonly json?: boolean | undefined;
   /** false accepts slow steps that have ended at once */
@@ -113,7 +113,7 @@ export async function reportPolicy(plan: ReportPlan): Promise<number> {
 
 async function readRecords({ source, as }: ReportPlan): Promise<OwnRecord> {
   const { record, permissions } =
-    typeof source === 'string' ? readFolder(source) : await readInstallation(source);
+    'root' in source ? await readInstallation(source) : readFolders(source);
   return { record: as === undefined ? record : selectCaller(record, as), permissions };
 }
 

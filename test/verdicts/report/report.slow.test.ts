@@ -238,6 +238,8 @@ test("the manual's recipe gives one verdict for all shards", MANY_STEPS, async (
   // the idle shards have begun after the only call
   await runShard('3', 'true');
   await expectVerdict(0, 'no findings in 1 AWS request');
+  // subfolders may just as well hold earlier runs
+  expect(await shell.start('keyspan report reports').ended).toMatchObject({ code: 1 });
 
   const Statement = { Effect: 'Allow', Principal: { AWS: MISSING }, Action: '*', Resource: '*' };
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
