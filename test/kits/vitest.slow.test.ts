@@ -111,8 +111,11 @@ test.for(sample(VERSIONS, 1))(
     write(project, 'drilled/chosen.spec.mjs', source);
     const chosen = choose('drilled/chosen.spec.mjs > group > a (2)');
     const env = { ...createEnvironment(process.env), ...chosen };
-    const { code, stdout } = await start(project, ['node', VITEST, 'run', 'drilled/', ...pool], env)
-      .ended;
+    const { code, stdout } = await start(
+      project,
+      ['node', VITEST, 'run', 'drilled/', '--maxWorkers=3', ...pool],
+      env,
+    ).ended;
     expect(stdout).toMatch(/Test Files +1 passed \(1\)\s+Tests +2 passed .*\(4\)/);
     expect(code).toBe(0);
   },
