@@ -110,8 +110,8 @@ export class RunningTests implements RestoreGuard {
   }
 
   /** Whether a process is certain to be working for a runner's set-up or tear-down. */
-  isInSetUp(pid: number | undefined): boolean {
-    return this.#phases.includes(pid, this.#all());
+  isInSetUp(pid: number | undefined, ancestry?: readonly number[]): boolean {
+    return this.#phases.includes(pid, this.#all(), ancestry);
   }
 
   /** The test that has sent a request, if that is certain. */

@@ -20,8 +20,15 @@ export class SetUpPhases {
     else if (this.#marked.size < LIMITS.tests_running_max) this.#marked.set(toId(worker), worker);
   }
 
-  /** Whether a process is certain to be working for set-up or tear-down, and not for a test. */
-  includes(pid: number | undefined, running: readonly Test[]): boolean {
+  /**
+   * Whether a process is certain to be working for set-up or tear-down, and not for a test.
+   * @param ancestry as `listAncestry` has returned it, if the process may have exited since
+   */
+  includes(
+    pid: number | undefined,
+    running: readonly Test[],
+    ancestry?: readonly number[],
+  ): boolean {
     const workers = [...this.#marked.values(), ...running];
     const isWorker = (candidate: number | undefined): boolean =>
       workers.some((worker) => worker.pid === candidate);
@@ -32,6 +39,7 @@ export class SetUpPhases {
       tests.every((other) => other === test || !isSameWorker(other, test));
     if (isWorker(pid)) return tests.filter((test) => test.pid === pid).every(isInHooks);
     // a worker's child may be a server that the tests of all workers use
-    return workers.length > 0 && tests.every(isInHooks) && listAncestry(pid).some(isWorker);
+    if (workers.length === 0 || !tests.every(isInHooks)) return false;
+    return (ancestry ?? listAncestry(pid)).some(isWorker);
   }
 }

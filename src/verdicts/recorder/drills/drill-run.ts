@@ -210,6 +210,7 @@ export class DrillRun implements Drill, Disposable {
 
   noteProgram(call: ApplicationCall): void {
     this.sites.noteProgram(call);
+    this.#setUp.noteProgram(call);
   }
 
   noteUnasked(call: ApplicationCall, error: string | undefined): void {
