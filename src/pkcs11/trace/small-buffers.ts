@@ -3,7 +3,14 @@ import { BoundedMap } from '../../core/memo.js';
 import { CKR } from '../../core/pkcs11.js';
 import type { TracedCall } from '../../protocol/keyspan/pkcs11-trace.js';
 import { CALLS_WITHOUT_SESSION } from '../../protocol/p11/calls.js';
-import type { FinishedCall } from './tracer.js';
+import type { ObservedApplication } from '../observed-application.js';
+import type { ObservedRequest } from '../server/application.js';
+
+interface Call {
+  readonly application: ObservedApplication;
+  readonly request: ObservedRequest;
+  readonly rv: number;
+}
 
 /**
  * Keeps the last calls whose buffer was too small, and that their session has not repeated. A
@@ -18,7 +25,7 @@ export class SmallBuffers {
     return [...this.#unrepeated.values()];
   }
 
-  note(finished: FinishedCall, describe: (finished: FinishedCall) => TracedCall): void {
+  note<C extends Call>(finished: C, describe: (finished: C) => TracedCall): void {
     const { application, request, rv } = finished;
     const isSmall = rv === CKR.BUFFER_TOO_SMALL;
     if (!isSmall && this.#unrepeated.size === 0) return;
