@@ -5,7 +5,6 @@ import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
 import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import { openSocketLookup } from '../../auth/client-end.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
-import { LIMITS } from '../../core/limits.js';
 import {
   isSameWorker,
   readWorkerTag,
@@ -13,6 +12,7 @@ import {
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
 import { listAncestry } from './ancestry.js';
+import { discloseAccessKeyId } from './disclosure.js';
 import { findSocketOwner } from './socket-owner.js';
 
 interface Test extends Worker {
@@ -43,7 +43,7 @@ export class StrayRequests {
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
     const id = credentials?.accessKeyId;
-    const accessKeyId = id === UNSIGNED ? undefined : id?.slice(0, LIMITS.audit_text_max_chars);
+    const accessKeyId = id === undefined || id === UNSIGNED ? undefined : discloseAccessKeyId(id);
     const action = `${request.service}:${request.action}`;
     const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);
     for (const test of tests) {
