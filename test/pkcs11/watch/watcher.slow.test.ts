@@ -231,7 +231,7 @@ test.each([
     library.C_Initialize();
     const session = library.C_OpenSession(library.C_GetSlotList(true)[0], 4);
     library.C_DigestInit(session, { mechanism: ${CKM.SHA256} });
-    for (const size of [${sizes}]) {
+    for (const size of [${sizes.join()}]) {
       try { library.C_Digest(session, Buffer.alloc(1), Buffer.alloc(size)); } catch {}
     }
     console.log(process.pid);`;

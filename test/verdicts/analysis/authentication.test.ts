@@ -69,7 +69,9 @@ test.each([
 ])("a negative test's baseline accepts %j: %s", (change, passes) => {
   const [known, other] = [record([NEGATIVE]), record([{ ...NEGATIVE, ...change }])];
   expect(isClean(judge(other, accepting(known)))).toBe(passes);
-  const { requests } = mergeRecords([known, other].map(({ calls: _, ...rest }) => rest) as never);
+  const { requests } = mergeRecords(
+    [known, other].map((one) => ({ ...one, calls: undefined })) as never,
+  );
   expect(isClean(judge({ ...known, requests }, accepting(known)))).toBe(passes);
 });
 
