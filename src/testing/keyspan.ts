@@ -194,8 +194,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /** @internal */
-  async warnIfIdle({ id }: TestAccount): Promise<void> {
-    await this.#requireTest().warnIfAccountIsIdle(id);
+  async setDefaultAccount(id: string | undefined): Promise<void> {
+    await this.#requireTest().setDefaultAccount(id);
   }
 
   /** Takes a snapshot, which is restored when the current test (see `beginTest`) ends. */

@@ -8,12 +8,14 @@ const REMEDY =
   'mock_aws, pass config={"core": {"mock_credentials": False}}.';
 
 export function describeStray(stray: StrayRequest, test: string): string {
-  const { action, accessKeyId, account, isCertain } = stray;
+  const { action, accessKeyId, account, isVerified, isCertain } = stray;
   const subject = isCertain
     ? line`${test} has an empty account of its own, but`
     : line`Warning: no request has used the empty account of ${test}, and it or a parallel test`;
   const key = accessKeyId === undefined ? 'no access key' : line`the access key "${accessKeyId}"`;
-  const effect = `With --auth any, that acts in the shared account ${account}.`;
+  const effect = isVerified
+    ? `That key acts in the account ${account}, which other tests use too.`
+    : `With --auth any, that acts in the shared account ${account}.`;
   return `${subject} sent ${action} with ${key}. ${effect} ${REMEDY}`;
 }
 

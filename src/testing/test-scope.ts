@@ -133,14 +133,9 @@ export class TestScope {
     if (warning !== undefined) (this.#runner.warn ?? warnOnce)(warning);
   }
 
-  /** An AWS client keeps the credentials of its first request, even if the variables change. */
-  async warnIfAccountIsIdle(account: string): Promise<void> {
-    const { idleAccounts, stray } = await callOperator(this.#home, 'TestRefusals', { id: this.id });
-    if (stray || !idleAccounts?.includes(account)) return;
-    this.warn(
-      line`Warning: no request has used the empty account of ${this.name}. A client that was ` +
-        'used before keeps its old credentials, so create the client inside the test.',
-    );
+  async setDefaultAccount(account: string | undefined): Promise<void> {
+    if (!this.#hasEnded)
+      await callOperator(this.#home, 'TestDefaultAccount', { id: this.id, account });
   }
 
   async addAccount(account: string): Promise<void> {

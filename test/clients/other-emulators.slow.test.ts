@@ -87,6 +87,17 @@ def test_order(is_early):
     assert s3.list_buckets()["Buckets"] == []
 `;
 
+const FIXTURE_SUITE = `
+import boto3, pytest
+
+@pytest.fixture
+def key():
+    return boto3.client("kms").create_key()["KeyMetadata"]["KeyId"]
+
+def test_encrypt(key):
+    boto3.client("kms").encrypt(KeyId=key, Plaintext=b"x")
+`;
+
 test(
   'a suite keeps moto for all but KMS, plainly and under a check',
   { timeout: INSTALL_TIMEOUT_MS },
@@ -97,14 +108,19 @@ test(
     shell.write('conftest.py', blocksByHeading(page, 'python').get(heading)?.[0] ?? '');
     shell.write('test_orders.py', MOTO_SUITE);
     const script = loadRecipes(page)(heading).replaceAll('pytest', 'python -m pytest');
-    const output = await shell.run(script, {
+    const env = {
       ...DIRECT,
       KEYSPAN_HSMS: '1',
       PYTHONPATH: packageFile('kits/python/src'),
       PYTEST_PLUGINS: 'keyspan.plugin',
-    });
+    };
+    const output = await shell.run(script, env);
     expect(output.match(/2 passed/g)).toHaveLength(2);
     expect(output).toContain('AWS requests: kms:CreateKey (2), kms:CreateAlias (2)\n');
+
+    shell.write('test_fixture.py', FIXTURE_SUITE);
+    const drill = 'keyspan drill --keep-aws --only not-yet-visible -- python -m pytest -k fixture';
+    expect(await shell.run(`${drill} 2>&1 || true`, env)).toContain("the tests' set-up");
   },
 );
 

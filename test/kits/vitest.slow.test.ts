@@ -158,6 +158,7 @@ test.for(sample(VERSIONS, 2))(
       'creates a key on one of two HSMs': containing(/must be stored on two HSMs/),
       'has a fault that never fires': containing(/The fault for kms:Sign in .* never fired/),
       'is not made to fail by its fault': containing(/Expect test to fail/),
+      'ignores its account': containing(/has an empty account of its own, but sent kms:ListKeys/),
       'cannot kill an HSM': disturbing,
       'cannot move the clock': disturbing,
       'cannot have its account in the variables': containing(/Call keyspan\.account\(\)/),
@@ -165,7 +166,6 @@ test.for(sample(VERSIONS, 2))(
     });
     expect(stderr).toMatch(/refused during the hooks of .* > a suite:\n.*\n.*alias\/in-hook/);
     expect(stderr).not.toContain('kms:Verify');
-    expect(stderr.match(/(?<=the empty account of .* > )[\w ]+/g)).toEqual(['ignores its account']);
     expect(stderr).toContain('the teardown is broken');
   },
 );

@@ -63,6 +63,8 @@ export const TEST_ACTIONS = {
   TestWarn: action(object({ warning: text({ max: 65_536 }) }), returns()),
   /** what this account is refused concerns no other test */
   TestAccount: action(object({ id, account: text({ max: 12 }) }), returns()),
+  /** names the account whose credentials are now in the worker's variables, if any */
+  TestDefaultAccount: action(object({ id, account: optional(text({ max: 12 })) }), returns()),
   TestRefusals: action(
     object({ id }),
     returns<{
@@ -74,8 +76,6 @@ export const TEST_ACTIONS = {
       readonly otherPids: readonly number[];
       /** whether another thread or a concurrent test has run in the test's own process */
       readonly sharesProcess?: boolean;
-      /** the test's own accounts that have sent no request */
-      readonly idleAccounts?: readonly string[];
       readonly stray?: StrayRequest | undefined;
       /** a test whose worker has died, so that nobody has undone its disturbances */
       readonly abandoned?: string | undefined;
@@ -111,7 +111,7 @@ export interface TestRefusal {
   readonly isShared: boolean;
 }
 
-/** A request that `--auth any` has run outside the account that a test has asked for. */
+/** A request that has run outside the account that a test has asked for. */
 export interface StrayRequest {
   /** such as `kms:Encrypt` */
   readonly action: string;
@@ -119,6 +119,8 @@ export interface StrayRequest {
   readonly accessKeyId?: string | undefined;
   /** where it has run instead */
   readonly account: string;
+  /** whether its key is valid, and so did not need `--auth any` */
+  readonly isVerified: boolean;
   /** false if another test may have sent it */
   readonly isCertain: boolean;
 }

@@ -217,6 +217,9 @@ export class KitMethods {
         this.#tests.delete(id);
         await keyspan.stop(outcome);
       }),
+      defaultAccount: method(object({ account: optional(text({ max: 12 })) }), (keyspan, given) =>
+        keyspan.setDefaultAccount(given.account),
+      ),
       account: method(none, async (keyspan) => this.#describeAccount(await keyspan.account())),
       closingLine: method(none, async () => ({ text: (await this.#takeClosingLine()) ?? '' })),
       as: method(CALLER, async (keyspan, { who, account }) => {

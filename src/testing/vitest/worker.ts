@@ -89,14 +89,15 @@ export async function useAccount(
 ): Promise<void> {
   if (isConcurrent(task)) throw new KeyspanError('KeyspanUsage', CONCURRENT_ACCOUNT);
   const account = await keyspan.account();
+  await keyspan.setDefaultAccount(account.id);
   const restore = setVariables({ env: account.env, unset: ['AWS_SESSION_TOKEN'] });
   try {
     await use(account);
   } finally {
     restore();
   }
-  // vitest cleans up an automatic fixture only after the test has ended
-  await keyspan.warnIfIdle(account).catch(() => undefined);
+  // the test may have stopped the installation
+  await keyspan.setDefaultAccount(undefined).catch(() => undefined);
 }
 
 function describeRunner(): Runner {

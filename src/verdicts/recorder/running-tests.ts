@@ -40,6 +40,7 @@ interface RunningTest extends NewTest {
   steps?: readonly UndoStep[];
   claim?: 'waiting' | 'granted';
   readonly accounts: Set<string>;
+  defaultAccount?: string | undefined;
   readonly records: TestRefusal[];
   omitted: number;
   readonly otherPids: Set<number>;
@@ -80,7 +81,7 @@ export class RunningTests implements RestoreGuard {
   readonly #idleAccounts = new Set<string>();
   readonly #restores = new PendingRestores();
   readonly #suspects = new LoginSuspects();
-  readonly #strays = new StrayRequests();
+  readonly #strays = new StrayRequests(this.#idleAccounts);
   readonly #phases = new SetUpPhases();
   /** the warnings that dead workers could not show */
   readonly #warnings: string[] = [];
@@ -126,9 +127,9 @@ export class RunningTests implements RestoreGuard {
   }
 
   noteRequest(request: AnsweredRequest): void {
-    const { principal, credentials } = request.caller;
+    const { principal } = request.caller;
     if (this.#idleAccounts.size > 0) this.#idleAccounts.delete(principal.account);
-    const socket = credentials?.isUnverified && this.#sockets.get(request.requestId);
+    const socket = this.#sockets.get(request.requestId);
     if (socket) this.#strays.note(request, socket, this.#all());
   }
 
@@ -198,6 +199,10 @@ export class RunningTests implements RestoreGuard {
         if (this.#warnings.length < LIMITS.tests_running_max) this.#warnings.push(warning);
         return {};
       },
+      TestDefaultAccount: async ({ id, account }) => {
+        this.#require(id).defaultAccount = account;
+        return {};
+      },
       TestAccount: async ({ id, account }) => {
         const { accounts } = this.#require(id);
         if (accounts.size >= LIMITS.test_accounts_max) return {};
@@ -206,14 +211,13 @@ export class RunningTests implements RestoreGuard {
         return {};
       },
       TestRefusals: async ({ id }) => {
-        const { records, omitted, otherPids, sharesProcess, accounts } = this.#require(id);
+        const { records, omitted, otherPids, sharesProcess } = this.#require(id);
         return {
           records,
           omitted,
           otherPids: [...otherPids],
           sharesProcess,
-          idleAccounts: [...accounts].filter((account) => this.#idleAccounts.has(account)),
-          stray: this.#strays.find(this.#require(id), this.#idleAccounts),
+          stray: this.#strays.find(this.#require(id)),
           abandoned: this.#abandoned,
         };
       },

@@ -1,10 +1,12 @@
-// With `--auth any`, a made-up access key acts in the shared account. A test that has asked for an
-// empty account would then find the keys of earlier tests, and pass with them.
+// With `--auth any`, a made-up access key acts in the shared account. So does the built-in key, and
+// a cached client acts in an earlier test's account. A test that has asked for an empty account
+// would then find the keys of earlier tests, and pass with them.
 import type { ApiCallEvent } from '../../audit/api-call.js';
 import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
 import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import { openSocketLookup } from '../../auth/client-end.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
+import { isTestAccountKeyId } from '../../core/ids.js';
 import {
   isSameWorker,
   readWorkerTag,
@@ -19,6 +21,8 @@ interface Test extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
   readonly accounts: ReadonlySet<string>;
+  /** the one among them that the worker's variables name */
+  readonly defaultAccount?: string | undefined;
   /** the other processes that have run tests meanwhile */
   readonly otherPids: ReadonlySet<number>;
 }
@@ -31,41 +35,49 @@ interface Suspects {
   readonly isWorkerKnown: boolean;
 }
 
-/** The requests with an unverified access key that may have bypassed a test's own account. */
+/** The requests that may have bypassed a test's own account. */
 export class StrayRequests {
   /** the most telling request of each test */
   readonly #strays = new WeakMap<Test, StrayRequest>();
+  readonly #idle: ReadonlySet<string>;
 
-  /** @param request one whose access key was not verified */
+  /** @param idle the accounts that have sent no request so far */
+  constructor(idle: ReadonlySet<string>) {
+    this.#idle = idle;
+  }
+
   note(request: AnsweredRequest, socket: ClientSocket, running: readonly Test[]): void {
     const { principal, credentials, origin } = request.caller;
-    if (running.every(({ accounts }) => accounts.size === 0)) return;
+    const id = credentials?.accessKeyId;
+    const isVerified = credentials?.isUnverified !== true;
+    if (isVerified && id !== KNOWN_ACCESS_KEY.accessKeyId && !isTestAccountKeyId(id ?? '')) return;
+    // a valid key is a mistake only where the variables have another, which no client has used
+    const isAffected = ({ accounts, defaultAccount = '' }: Test): boolean =>
+      isVerified ? this.#idle.has(defaultAccount) : accounts.size > 0;
+    if (!running.some(isAffected)) return;
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
-    const id = credentials?.accessKeyId;
     const accessKeyId = id === undefined || id === UNSIGNED ? undefined : discloseAccessKeyId(id);
     const action = `${request.service}:${request.action}`;
     const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);
     for (const test of tests) {
       const isCertain = isWorkerKnown && tests.every((other) => runsWith(test, other));
-      const stray = { action, accessKeyId, account: principal.account, isCertain };
+      const stray = { action, accessKeyId, account: principal.account, isVerified, isCertain };
       const known = this.#strays.get(test);
-      if (test.accounts.size > 0 && (!known || rank(stray) > rank(known)))
-        this.#strays.set(test, stray);
+      if (isAffected(test) && (!known || rank(stray) > rank(known))) this.#strays.set(test, stray);
     }
   }
 
-  /** @param idle the accounts that have sent no request */
-  find(test: Test, idle: ReadonlySet<string>): StrayRequest | undefined {
+  find(test: Test): StrayRequest | undefined {
     const stray = this.#strays.get(test);
     if (!stray || isProof(stray)) return stray;
-    return test.accounts.isSubsetOf(idle) ? stray : undefined;
+    return test.accounts.isSubsetOf(this.#idle) ? stray : undefined;
   }
 }
 
 /** A test may also use the shared account on purpose, with the built-in key of a kit's client. */
-const isProof = ({ isCertain, accessKeyId }: StrayRequest): boolean =>
-  isCertain && accessKeyId !== KNOWN_ACCESS_KEY.accessKeyId;
+const isProof = ({ isCertain, isVerified, accessKeyId }: StrayRequest): boolean =>
+  isCertain && !isVerified && accessKeyId !== KNOWN_ACCESS_KEY.accessKeyId;
 
 const rank = (stray: StrayRequest): number => Number(stray.isCertain) + Number(isProof(stray));
 

@@ -34,7 +34,7 @@ export const WITHOUT_CONFLICT = [
   exempt(
     'operator',
     `RecordStart RecordFinish OwnRecordReset Pkcs11Trace LenienciesTake TestWarn
-    TestAccount TestPhase`,
+    TestAccount TestDefaultAccount TestPhase`,
     'changes only what the daemon notes about requests, in its memory',
   ),
   exempt(

@@ -44,6 +44,7 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
   for (const other of workers.slice(1))
     await handlers.TestBegin({ ...common, name: 'b', ...other });
   await handlers.TestAccount({ ...own, account: OWN });
+  if ('hasDefault' in workers[0]) await handlers.TestDefaultAccount({ ...own, account: OWN });
   for (const { key = 'testing', account = SHARED, isVerified, isRemote, thread } of requests) {
     tests.noteArrival('id', isRemote ? {} : local);
     const caller = {
@@ -61,6 +62,9 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
 
 const IN_ACCOUNT = { account: OWN, isVerified: true };
 const BUILT_IN = { key: 'test' };
+const VALID = { key: 'test', isVerified: true };
+const EARLIER = { key: 'AKIAKSPNAAAAAAAAAAAA', account: '444455556666', isVerified: true };
+const IN_VARIABLES = { hasDefault: true };
 const REMOTE = { isRemote: true };
 const ELSEWHERE = { pid: 1 };
 const THREADS = [{ thread: 1 }, { thread: 2 }];
@@ -70,6 +74,12 @@ test.for([
   ['a made-up key beside its own', 'fails', [{}], [IN_ACCOUNT, BUILT_IN, {}, BUILT_IN]],
   ['a made-up key that names its account', 'passes', [{}], [{ key: OWN, account: OWN }]],
   ['a verified key', 'passes', [{}], [{ isVerified: true }]],
+  ['the valid built-in key', 'passes', [{}], [VALID]],
+  ['the valid built-in key instead of its variables', 'fails', [IN_VARIABLES], [VALID]],
+  ["an earlier test's key instead of its variables", 'fails', [IN_VARIABLES], [EARLIER]],
+  ['a valid key beside its variables', 'passes', [IN_VARIABLES], [VALID, EARLIER, IN_ACCOUNT]],
+  ["a user's key instead of its variables", 'passes', [IN_VARIABLES], [{ isVerified: true }]],
+  ["another worker's valid key", 'passes', [{ ...IN_VARIABLES, ...ELSEWHERE }, {}], [VALID]],
   ['only the built-in key', 'fails', [{}], [BUILT_IN]],
   ['the built-in key beside its own', 'passes', [{}], [BUILT_IN, IN_ACCOUNT]],
   ['its request beside another worker', 'fails', [{}, ELSEWHERE], [{}]],

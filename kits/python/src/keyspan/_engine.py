@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -73,6 +73,8 @@ class Engine:
         except BaseException:
             self._disconnect()
             raise
+        for listener in START_LISTENERS:
+            listener(self)
 
     def call(self, method: str, **params: object) -> Any:
         __tracebackhide__ = True
@@ -86,6 +88,10 @@ class Engine:
                 request = json.dumps({"id": self._id, "method": method, "params": given})
                 self._pipes.write_line(request)
             return self._receive()
+
+    @property
+    def is_closed(self) -> bool:
+        return self._pipes.is_closed
 
     def close(self) -> None:
         if self._pipes.is_closed:
@@ -129,3 +135,7 @@ class Engine:
         self._pipes.close()
         # it stays for as long as other workers use its installation
         threading.Thread(target=self._process.wait, daemon=True).start()
+
+
+#: these are told of each engine that has started
+START_LISTENERS: list[Callable[[Engine], None]] = []

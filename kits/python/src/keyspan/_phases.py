@@ -6,24 +6,27 @@ from typing import Any
 
 import pytest
 
-from keyspan._engine import Engine, KeyspanError
+from keyspan._engine import START_LISTENERS, Engine, KeyspanError
 
 
 class Phases:
     """Everything but a test's own function is set-up or tear-down."""
 
     def __init__(self) -> None:
-        self._engine: Engine | None = None
+        self._engines: list[Engine] = []
         self._is_set_up = True
+        START_LISTENERS.append(self._report_to)
 
-    def report_to(self, engine: Engine) -> None:
-        self._engine = engine if engine.started.get("drill") else None
-        self._mark(set_up=self._is_set_up)
+    def _report_to(self, engine: Engine) -> None:
+        if engine.started.get("drill"):
+            self._engines.append(engine)
+            self._mark(set_up=self._is_set_up)
 
     def _mark(self, *, set_up: bool) -> None:
         self._is_set_up = set_up
-        if self._engine:
-            self._engine.call("phase", setUp=set_up)
+        self._engines = [engine for engine in self._engines if not engine.is_closed]
+        for engine in self._engines:
+            engine.call("phase", setUp=set_up)
 
     @contextlib.contextmanager
     def _enter(self, *, set_up: bool) -> Iterator[None]:

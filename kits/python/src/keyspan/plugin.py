@@ -15,6 +15,8 @@ from keyspan._phases import Phases
 
 _PATH_OPTIONS = ("--seed", "--module")
 _SETTINGS_FILE = "keyspan.config.yaml"
+# a conftest.py may call keyspan.start before pytest is configured
+_PHASES = Phases()
 
 
 def _read_options(config: pytest.Config) -> list[str]:
@@ -66,14 +68,12 @@ class _Run:
         self._idle_faults = ""
         self._closing_lines: list[str] = []
         self.test: Keyspan | None = None
-        self.phases = Phases()
 
     def start(self) -> Keyspan:
         if self._started is None:
             try:
                 engine = Engine(_read_options(self._config), _find_project_folder(self._config))
                 self._started = Keyspan(engine)
-                self.phases.report_to(engine)
             except KeyspanError as error:
                 self._started = error
         if isinstance(self._started, KeyspanError):
@@ -184,7 +184,7 @@ def pytest_cmdline_main(config: pytest.Config) -> Generator[None, Any, Any]:
 def pytest_configure(config: pytest.Config) -> None:
     config.stash[_RUN] = _Run(config)
     config.pluginmanager.register(config.stash[_RUN])
-    config.pluginmanager.register(config.stash[_RUN].phases)
+    config.pluginmanager.register(_PHASES)
     if (tests := read_chosen_tests()) is not None:
         config.pluginmanager.register(ChosenTests(tests, config.rootpath))
 
@@ -211,5 +211,9 @@ def keyspan(keyspan_session: Keyspan, pytestconfig: pytest.Config) -> Iterator[K
 def keyspan_account(keyspan: Keyspan) -> Iterator[Account]:
     """An empty AWS account, which os.environ names too."""
     account = keyspan.account()
+    keyspan._call("defaultAccount", account=account.id)
     with account.environment():
         yield account
+    # the test may have stopped the installation
+    with contextlib.suppress(KeyspanError):
+        keyspan._call("defaultAccount")
