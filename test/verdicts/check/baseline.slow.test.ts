@@ -26,7 +26,7 @@ function prepareCheck(script: string) {
 test('a baseline ignores a key id that Keyspan has chosen, but no other', async () => {
   const Resource = "arn:aws-cn:kms:cn-north-1:123456789012:key/'$key'";
   const policy = JSON.stringify(toPolicy([allow('kms:Decrypt', { Resource })]));
-  const { record, compare } = prepareCheck(`echo '${policy}' | ${CREATE_POLICY}`);
+  const { record, compare } = prepareCheck(`echo '${policy}' | ${CREATE_POLICY} || true`);
   expect((await record()).code).toBe(1);
   const { code, stderr } = await compare();
   expect(code, stderr).toBe(0);
