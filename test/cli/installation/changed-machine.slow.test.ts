@@ -1,4 +1,5 @@
 // Ports, addresses and files that an installation relies on change between or during its starts.
+// @module-tag long
 // @module-tag linux
 // @module-tag network
 // @module-tag jq

@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag jq
 import { execSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

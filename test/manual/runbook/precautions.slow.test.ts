@@ -1,3 +1,4 @@
+// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { expect, test } from 'vitest';
