@@ -19,6 +19,12 @@ const MANUAL = ['README.md', 'docs', 'examples'];
 const FROM_RELEASE = [...MANUAL, 'test'];
 const FOR_TESTS = ['test', 'src', 'scripts', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
 
+/** The release's tests get today's compilers and interpreters, as a user who upgrades does. */
+const TOOLCHAINS = [
+  'test/support/runner/declared-programs.ts',
+  ...['current-python', 'go', 'machine-path'].map((name) => `test/support/programs/${name}.ts`),
+];
+
 /** Without their times, the copied sources would look newer than the build. */
 const COPY = { recursive: true, preserveTimestamps: true, verbatimSymlinks: true };
 
@@ -121,4 +127,5 @@ export function assembleStage(stage) {
   // one folder higher, so that the caches of the release's vitest end with the stage
   symlinkSync(modules, join(stage.released, '../node_modules'));
   compileRelease(stage);
+  for (const path of TOOLCHAINS) cpSync(join(stage.checkout, path), join(stage.released, path));
 }
