@@ -3,3 +3,23 @@
   test: the tutorial passes the check as the role operator, as printed
   failure: Whether it reads CreateCluster's SecurityGroup
   upgrading: The check's JSON has no `reminders`
+- file: test/kits/vitest.slow.test.ts
+  test: fixtures and reasons work with the oldest vitest
+  failure: has an empty account of its own
+  upgrading: fails with `KeyspanAccountBypassed`
+- file: test/kits/vitest.slow.test.ts
+  test: fixtures and reasons work with the newest vitest
+  failure: has an empty account of its own
+  upgrading: fails with `KeyspanAccountBypassed`
+- file: test/kits/vitest.slow.test.ts
+  test: >-
+    explains the configuration { plugins: [keyspan()],
+    test: { projects: [{ test: { name: 'unit' } }] } }
+  failure: applies to none of the projects
+  upgrading: an inline project gets the root's Keyspan plugin
+- file: test/kits/vitest.slow.test.ts
+  test: >-
+    explains the configuration { plugins: [keyspan()],
+    test: { projects: [{ extends: true }, { test: { name: 'unit' } }] } }
+  failure: do not get Keyspan
+  upgrading: an inline project gets the root's Keyspan plugin
