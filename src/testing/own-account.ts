@@ -4,8 +4,10 @@ import { line } from '../core/text/printable-text.js';
 import type { StrayRequest } from '../protocol/keyspan/test-actions.js';
 
 const REMEDY =
-  "Remove the suite's own credentials, and create clients after the account. For moto's " +
-  'mock_aws, pass config={"core": {"mock_credentials": False}}.';
+  "Remove the suite's own credentials, and create clients after the account and with its " +
+  'credentials. For moto\'s mock_aws, pass config={"core": {"mock_credentials": False}}.';
+
+const ON_PURPOSE = "To use the shared account too, take the kit's credentials for it.";
 
 export function describeStray(stray: StrayRequest, test: string): string {
   const { action, accessKeyId, account, isVerified, isCertain } = stray;
@@ -16,7 +18,8 @@ export function describeStray(stray: StrayRequest, test: string): string {
   const effect = isVerified
     ? `That key acts in the account ${account}, which other tests use too.`
     : `With --auth any, that acts in the shared account ${account}.`;
-  return `${subject} sent ${action} with ${key}. ${effect} ${REMEDY}`;
+  const remedy = isVerified ? REMEDY : `${REMEDY} ${ON_PURPOSE}`;
+  return `${subject} sent ${action} with ${key}. ${effect} ${remedy}`;
 }
 
 /**

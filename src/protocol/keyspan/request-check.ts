@@ -43,6 +43,8 @@ export interface Unauthenticated extends Pick<CheckedRequest, 'time' | 'requestI
   readonly accessKeyId?: string | undefined;
   /** present if it is the fault */
   readonly region?: string | undefined;
+  /** the SDK or tool that has sent them, such as `Boto3` */
+  readonly client?: string | undefined;
 }
 
 /** The requests of one caller for one action that have ended with the same error. */
@@ -59,8 +61,8 @@ export interface FailedRequests {
 /** Failures with the same id are one entry of a record. */
 export function toFailureId(failure: Omit<FailedRequests, 'count'>): string {
   const { action, error, caller, unauthenticated } = failure;
-  const { fault, accessKeyId, region, test } = unauthenticated ?? {};
-  return JSON.stringify([action, error, caller, fault, accessKeyId, region, test]);
+  const { fault, accessKeyId, region, test, client } = unauthenticated ?? {};
+  return JSON.stringify([action, error, caller, fault, accessKeyId, region, test, client]);
 }
 
 export interface RequestReport {
@@ -70,6 +72,8 @@ export interface RequestReport {
   readonly failedRequests: number;
   /** all that failed, without the ones of set-up commands. The records of 0.7.0 lack it */
   readonly failures?: readonly FailedRequests[] | undefined;
+  /** the SDKs and tools with a request that has succeeded. Records before 0.17.0 lack it */
+  readonly servedClients?: readonly string[] | undefined;
   /** how many of them came from Keyspan's own set-up commands, and show nothing of the program */
   readonly setUpRequests: number;
   /** how many of them each action had */

@@ -1,5 +1,6 @@
 // What shows that a verdict has seen the program under test. Pure.
 import { sum, sumCounts } from '../../core/counts.js';
+import { line } from '../../core/text/printable-text.js';
 import {
   OWN_PROGRAM,
   SOFTHSM_UTIL,
@@ -96,7 +97,8 @@ export const UNAUTHENTICATED =
 
 /**
  * Beside a served request, those that could not be authenticated are ordinary findings. Without
- * one, or if the record does not name them, no baseline may accept them.
+ * one, or if the record does not name them, no baseline may accept them. Outside a kit's tests, the
+ * served request must be from the same SDK or tool, or it may only have prepared the run.
  */
 export function explainUnauthenticated(
   record: RunRecord,
@@ -104,8 +106,15 @@ export function explainUnauthenticated(
 ): string | undefined {
   const refused = listUnauthenticated(record.requests);
   if (refused.length === 0 || expectErrors) return undefined;
-  const areNamed = refused.every(({ unauthenticated }) => unauthenticated);
-  return areNamed && findEvidence(record).hasAnswers ? undefined : UNAUTHENTICATED;
+  const causes = refused.flatMap(({ unauthenticated }) => unauthenticated ?? []);
+  if (causes.length < refused.length || !findEvidence(record).hasAnswers) return UNAUTHENTICATED;
+  const { servedClients = [] } = record.requests;
+  const unserved = causes.find(
+    ({ test, client = '' }) => test === undefined && !servedClients.includes(client),
+  );
+  if (!unserved) return undefined;
+  const client = unserved.client ? line`"${unserved.client}"` : 'without a User-Agent header';
+  return `No request of the client ${client} has succeeded. ${UNAUTHENTICATED}`;
 }
 
 const isEmpty = ({ calls, callCount, requests }: RunRecord): boolean =>

@@ -37,7 +37,10 @@ const OTHER_MODE: Remark = {
 
 const STOPPED_EARLY: Remark = {
   title: 'Keyspan refused requests as AWS does, which may have stopped the program early',
-  lines: ['To find every violation in one run, use keyspan check --no-enforce.'],
+  lines: [
+    'To find every violation in one run, use keyspan check --no-enforce, and remove --enforce ' +
+      'from any kit or command inside it.',
+  ],
 };
 
 const wasEnforced = (finding: Finding): boolean =>

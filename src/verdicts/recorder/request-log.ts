@@ -54,6 +54,9 @@ const SLOW = new RegExp(
 /** A refused request may have an action or a region of any length. */
 const NAME_MAX_CHARS = 128;
 
+/** The first product in a User-Agent header, without its version. */
+const nameClient = (userAgent = ''): string => /^[^/ ]{0,64}/.exec(userAgent)?.[0] ?? '';
+
 /** A request that is still running after this many others is checked after all. */
 const IGNORED_MAX = 10_000;
 
@@ -74,6 +77,7 @@ export class RequestLog implements CallWatcher {
   readonly #failureIds = { keyless: new Set<string>(), others: new Set<string>() };
   /** the callers whose requests have succeeded */
   readonly #answered = new Set<string>();
+  readonly #servedClients = new Set<string>();
   /** how often each slow action has succeeded */
   readonly slowSteps = new Map<string, number>();
   readonly #unserved = new Map<string, number>();
@@ -99,14 +103,16 @@ export class RequestLog implements CallWatcher {
     const findings = [...lasting.findings, ...waits.findings];
     const notes = [...lasting.notes, ...waits.notes];
     const omitted = lasting.omitted + waits.omitted;
-    return { ...counts, failures, actions, callers, findings, notes, omitted };
+    const servedClients = [...this.#servedClients];
+    return { ...counts, failures, servedClients, actions, callers, findings, notes, omitted };
   }
 
   /** grows whenever the record gains more than a count */
   get size(): number {
     const entries = this.#findings.size + this.#callers.size + this.#denials.size;
     const gaps = this.#unserved.size + this.slowSteps.size + Math.sign(this.#denials.unlisted);
-    const outcomes = this.#failures.size + this.#answered.size + this.#waits.changes;
+    const successes = this.#answered.size + this.#servedClients.size;
+    const outcomes = this.#failures.size + successes + this.#waits.changes;
     return entries + gaps + this.#namedCallers + outcomes;
   }
 
@@ -188,6 +194,7 @@ export class RequestLog implements CallWatcher {
       fault,
       accessKeyId: accessKeyId && discloseAccessKeyId(accessKeyId),
       region: fault === 'signature-region' ? region?.slice(0, NAME_MAX_CHARS) : undefined,
+      client: nameClient(call.userAgent),
       test: this.#tests.findSender(call)?.slice(0, LIMITS.p11_check_test_name_max_chars),
       time: new Date().toISOString(),
       requestId,
@@ -218,7 +225,7 @@ export class RequestLog implements CallWatcher {
       const error = event.code === 'DryRunOperationException' ? undefined : event.code;
       if (isSetUp(event)) this.#setUp += 1;
       else if (error) this.#addFailure({ action: name, error, caller: joinSessions(caller) });
-      else this.#answered.add(findPlace(this.#answered, joinSessions(caller)));
+      else this.#noteAnswer(event);
       if (!isSetUp(event) && event.code === undefined && SLOW.test(name))
         this.slowSteps.set(name, (this.slowSteps.get(name) ?? 0) + 1);
       if (isDenied(event)) this.#denials.add(event);
@@ -233,6 +240,11 @@ export class RequestLog implements CallWatcher {
       const test = this.#findTest(event);
       this.#add(breach, { function: name, caller, resource, requestId, test });
     }
+  }
+
+  #noteAnswer({ caller: { principal, origin } }: ApiCallEvent): void {
+    this.#answered.add(findPlace(this.#answered, joinSessions(principal.arn)));
+    this.#servedClients.add(findPlace(this.#servedClients, nameClient(origin?.userAgent)));
   }
 
   #findTest({ requestId, caller: { principal, origin } }: ApiCallEvent): string | undefined {

@@ -51,9 +51,13 @@ export class StrayRequests {
     const id = credentials?.accessKeyId;
     const isVerified = credentials?.isUnverified !== true;
     if (isVerified && id !== KNOWN_ACCESS_KEY.accessKeyId && !isTestAccountKeyId(id ?? '')) return;
-    // a valid key is a mistake only where the variables have another, which no client has used
-    const isAffected = ({ accounts, defaultAccount = '' }: Test): boolean =>
-      isVerified ? this.#idle.has(defaultAccount) : accounts.size > 0;
+    const isAffected = (test: Test): boolean => {
+      // a valid key is a mistake only where the variables have another, which no client has used
+      if (isVerified) return this.#idle.has(test.defaultAccount ?? '');
+      if (test.accounts.size > 0) return true;
+      // a later fixture may ask for an account. One such request is enough, and spares the lookups
+      return id !== KNOWN_ACCESS_KEY.accessKeyId && !this.#strays.has(test);
+    };
     if (!running.some(isAffected)) return;
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
@@ -69,7 +73,7 @@ export class StrayRequests {
   }
 
   find(test: Test): StrayRequest | undefined {
-    const stray = this.#strays.get(test);
+    const stray = test.accounts.size > 0 ? this.#strays.get(test) : undefined;
     if (!stray || isProof(stray)) return stray;
     return test.accounts.isSubsetOf(this.#idle) ? stray : undefined;
   }

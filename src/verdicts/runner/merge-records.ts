@@ -132,6 +132,7 @@ function mergeRequests(all: readonly RequestReport[]): RequestReport {
       all.flatMap((one) => one.failures ?? []),
       toFailureId,
     ),
+    servedClients: unite(all.map((one) => one.servedClients ?? [])),
     setUpRequests: sum(all.map((one) => one.setUpRequests)),
     actions: sumCounts(all.map((one) => one.actions)),
     callers: Object.fromEntries(callers.map((arn) => [arn, countFor(arn)])),

@@ -6,12 +6,14 @@ import { findObstacle, isClean, judgeRecord } from '../../../src/verdicts/check/
 import { RequestLog } from '../../../src/verdicts/recorder/request-log.js';
 import { mergeRecords } from '../../../src/verdicts/runner/merge-records.js';
 
-const WRONG = { service: 'kms', action: 'Sign', accessKeyId: 'test', requestId: '1' };
-const SERVED = { door: 'aws', service: 'kms', action: 'Sign', caller: { principal: { arn: 'a' } } };
+const SIGN = { service: 'kms', action: 'Sign' };
+const WRONG = { ...SIGN, accessKeyId: 'test', requestId: '1', userAgent: 'Boto3/1.40 md/Botocore' };
+const CALLER = { principal: { arn: 'a' }, origin: { userAgent: 'Boto3/1.41 ua/2.1' } };
+const SERVED = { ...SIGN, door: 'aws', caller: CALLER };
 
-/** The program has also made a PKCS #11 call. A refusal's `userAgent` names its test. */
+/** The program has also made a PKCS #11 call. A refusal's `test` names its test. */
 function record(refusals: object[], { isServed = true } = {}) {
-  const log = new RequestLog({ findSender: ({ userAgent }) => userAgent } as never, undefined);
+  const log = new RequestLog({ findSender: ({ test: name }) => name } as never, undefined);
   if (isServed) log.noteRequest(SERVED as never);
   for (const one of refusals) log.noteRefusal({ ...WRONG, ...one }, 'InvalidSignatureException');
   const calls = { findings: [], notes: [], omitted: 0, calls: 1, programs: { app: 1 } };
@@ -25,7 +27,7 @@ const accepting = (run: object) => ({ baseline: { entries: judge(run).fresh, had
 test.each([
   [{}, 'signed with refused credentials (access key test)', /keyspan env/],
   [
-    { userAgent: 'a > b' },
+    { test: 'a > b' },
     'signed with refused credentials (access key test), in the test a > b',
     /keyspan env/,
   ],
@@ -55,7 +57,7 @@ test.each([
   expect(isClean(judge(run, { expectErrors: true }))).toBe(true);
 });
 
-const NEGATIVE = { userAgent: 'negative', accessKeyId: `AKIA${'A'.repeat(16)}` };
+const NEGATIVE = { test: 'negative', accessKeyId: `AKIA${'A'.repeat(16)}` };
 
 test.each([
   [{ accessKeyId: `AKIA${'B'.repeat(16)}` }, true],
@@ -63,8 +65,8 @@ test.each([
   [{ accessKeyId: 'AKIAIOSFODNN7EXAMPLE' }, false],
   [{ accessKeyId: 'other' }, false],
   [{ action: 'Decrypt' }, false],
-  [{ userAgent: 'other' }, false],
-  [{ userAgent: undefined }, false],
+  [{ test: 'other' }, false],
+  [{ test: undefined }, false],
   [{ fault: 'signature-date' }, false],
 ])("a negative test's baseline accepts %j: %s", (change, passes) => {
   const [known, other] = [record([NEGATIVE]), record([{ ...NEGATIVE, ...change }])];
@@ -79,9 +81,23 @@ const many = Array.from({ length: LIMITS.record_failures_max + 1 }, (_, at) => (
 
 test.each([
   ['no request was served', record([{}], { isServed: false })],
+  ['only another client was served', record([{ userAgent: 'aws-sdk-js/3' }])],
+  ['a client without a name was never served', record([{ userAgent: undefined }])],
   ['the list is full', record(many)],
 ])('no baseline helps if %s', (_, run) => {
   const verdict = judge(run, accepting(run));
   expect(verdict.fresh).toEqual([]);
   expect(findObstacle(verdict)?.message).toContain('could not be authenticated');
+});
+
+test("a kit's test may use a client for nothing but a wrong secret", () => {
+  const run = record([{ userAgent: 'curl/8', test: 'negative' }]);
+  expect(isClean(judge(run, accepting(run)))).toBe(true);
+});
+
+test('a client that only another shard has served counts as served', () => {
+  const shards = [record([{}], { isServed: false }), record([])];
+  const { requests } = mergeRecords(shards.map((one) => ({ ...one, calls: undefined })) as never);
+  const run = { ...shards[0], requests };
+  expect(isClean(judge(run, accepting(run)))).toBe(true);
 });

@@ -33,6 +33,8 @@ interface Sent {
   /** whether the system does not name its process */
   readonly isRemote?: boolean;
   readonly thread?: number;
+  /** whether a fixture sends it before the test has its account */
+  readonly isEarly?: boolean;
 }
 
 /** @param workers the first has an account. One without `pid` is the sender's process */
@@ -43,9 +45,7 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
   const own = await handlers.TestBegin({ ...common, ...workers[0] });
   for (const other of workers.slice(1))
     await handlers.TestBegin({ ...common, name: 'b', ...other });
-  await handlers.TestAccount({ ...own, account: OWN });
-  if ('hasDefault' in workers[0]) await handlers.TestDefaultAccount({ ...own, account: OWN });
-  for (const { key = 'testing', account = SHARED, isVerified, isRemote, thread } of requests) {
+  const send = ({ key = 'testing', account = SHARED, isVerified, isRemote, thread }: Sent) => {
     tests.noteArrival('id', isRemote ? {} : local);
     const caller = {
       principal: parsePrincipal(`arn:aws:iam::${account}:root`),
@@ -54,7 +54,11 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
       origin: { userAgent: thread && `app/${formatWorkerTag({ pid: child.pid, thread })}` },
     };
     tests.noteRequest({ requestId: 'id', service: 'kms', action: 'Encrypt', caller });
-  }
+  };
+  requests.filter(({ isEarly }) => isEarly).forEach(send);
+  if (!('lacksAccount' in workers[0])) await handlers.TestAccount({ ...own, account: OWN });
+  if ('hasDefault' in workers[0]) await handlers.TestDefaultAccount({ ...own, account: OWN });
+  requests.filter(({ isEarly }) => !isEarly).forEach(send);
   const { stray } = await handlers.TestRefusals(own);
   if (!stray) return 'passes';
   return stray.isCertain ? 'fails' : 'warns';
@@ -66,6 +70,7 @@ const VALID = { key: 'test', isVerified: true };
 const EARLIER = { key: 'AKIAKSPNAAAAAAAAAAAA', account: '444455556666', isVerified: true };
 const IN_VARIABLES = { hasDefault: true };
 const REMOTE = { isRemote: true };
+const EARLY = { isEarly: true };
 const ELSEWHERE = { pid: 1 };
 const THREADS = [{ thread: 1 }, { thread: 2 }];
 
@@ -73,6 +78,9 @@ test.for([
   ['a made-up key', 'fails', [{}], [{}]],
   ['a made-up key beside its own', 'fails', [{}], [IN_ACCOUNT, BUILT_IN, {}, BUILT_IN]],
   ['a made-up key that names its account', 'passes', [{}], [{ key: OWN, account: OWN }]],
+  ["an earlier fixture's made-up key", 'fails', [{}], [EARLY, IN_ACCOUNT]],
+  ["an earlier fixture's built-in key", 'passes', [{}], [{ ...EARLY, ...BUILT_IN }]],
+  ["another worker's earlier fixture", 'passes', [ELSEWHERE, {}], [EARLY]],
   ['a verified key', 'passes', [{}], [{ isVerified: true }]],
   ['the valid built-in key', 'passes', [{}], [VALID]],
   ['the valid built-in key instead of its variables', 'fails', [IN_VARIABLES], [VALID]],
@@ -98,4 +106,8 @@ test.for([
   ["a container's request beside another worker", 'warns', [{}, ELSEWHERE], [REMOTE]],
 ] as const)('with %s, a test that has an account %s', async ([, expected, workers, requests]) => {
   expect(await judge(workers, requests)).toBe(expected);
+});
+
+test('a test without an account may use a made-up key', async () => {
+  expect(await judge([{ lacksAccount: true }], [EARLY, {}])).toBe('passes');
 });
