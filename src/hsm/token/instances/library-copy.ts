@@ -8,12 +8,16 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import koffi from 'koffi';
 import { KeyspanError } from '../../../core/errors.js';
 import { CKF, CKR, ckrName } from '../../../core/pkcs11.js';
 import { clearOpensslErrors } from '../ckr.js';
 import type { ModuleProfile } from '../softhsm.js';
-import { koffi } from './koffi.js';
 import { callMemory } from './native-memory.js';
+
+// Asynchronous calls need a large stack, because key generation runs OpenSSL on it. koffi accepts
+// this only before it has loaded any library.
+koffi.config({ ...koffi.config(), async_stack_size: 1 << 20 });
 
 type NativeLibrary = ReturnType<typeof koffi.load>;
 type NativeFunction = ReturnType<NativeLibrary['func']>;

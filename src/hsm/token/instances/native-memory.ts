@@ -1,4 +1,4 @@
-import { koffi } from './koffi.js';
+import koffi from 'koffi';
 
 /** sizeof(CK_ULONG) and sizeof(void *): Keyspan runs on 64-bit little-endian systems. */
 export const WORD_BYTES = 8;
