@@ -42,6 +42,8 @@ package_of() {
   case "$1:$2" in
     apt-get:softhsm2-util) printf softhsm2 ;;
     *:softhsm2-util) printf softhsm ;;
+    apt-get:sqlite3) printf sqlite3 ;;
+    *:sqlite3) printf sqlite ;;
     *:pkcsslotd) printf opencryptoki ;;
     *:pkcs11-tool) printf opensc ;;
     apt-get:p11-kit-client.so) printf p11-kit-modules ;;

@@ -171,7 +171,7 @@ export const ERRORS = {
   StoreFailed: 'the store could not read or write its files',
   StoreFenced: 'the leader changed during the request, which may or may not have taken effect',
   StoreFull: 'etcd has used up its space quota and refuses changes',
-  StoreInUse: 'another daemon uses this store',
+  StoreInUse: 'another daemon or program uses this store',
   StoreOutcomeUnknown:
     'etcd stopped answering during a write; the write may or may not have taken effect',
   StoreSessionLost: 'the daemon lost its database lease, so its temporary entries were deleted',

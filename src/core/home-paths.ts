@@ -200,6 +200,7 @@ export const isIntentFile = (name: string): boolean => /^[0-9a-f]{16}-\d+\.json$
 /** The files in a home's folder `store`. */
 export const DATABASE_FILE = 'store.db';
 export const JOURNAL_FILE = `${DATABASE_FILE}-journal`;
+export const SPARE_COPIES_FILE = 'spare-copies.json';
 
 /** Whether it is a file of the store that a start has kept as it found it. */
 export const isKeptFile = (name: string): boolean =>

@@ -28,10 +28,11 @@ import { ProgramFiles } from './program-files.js';
 import { isHarmlessProbe } from '../verdicts/recorder/aws-probes.js';
 import { RunningTests } from '../verdicts/recorder/running-tests.js';
 import { PermissionLog } from '../verdicts/recorder/permissions/permission-log.js';
-import { startJobs, startServices } from './services.js';
+import { startJobs, startServices, type Services } from './services.js';
 import { warnOfMutualTls } from './xks/tls.js';
 import { RequiredWaits } from '../core/tasks/required-waits.js';
-import { mentionKeptFiles } from './home/store-folder.js';
+import { pruneKeptCopies } from '../store/sqlite/kept-copies.js';
+import type { AppliedLogs } from '../store/sqlite/found-logs.js';
 import { mentionChanges } from '../cluster/recovery/refusal.js';
 
 export interface Daemon {
@@ -94,12 +95,21 @@ async function completeConfig(
 }
 
 function listStartWarnings(
-  notices: readonly string[],
+  applied: AppliedLogs | undefined,
   { recoveryChanges, warnings }: DaemonContext,
   seedWarning: string | undefined,
 ): string[] {
-  const messages = [...notices, ...recoveryChanges, ...warnings, seedWarning];
+  const messages = [applied?.notice, ...recoveryChanges, ...warnings, seedWarning];
   return messages.filter((message) => message !== undefined);
+}
+
+/** The copies that a start has kept may then have the records that the store lacks. */
+const isStoreBehind = (services: Services | undefined): boolean =>
+  services?.hsms.clusters.all.some((cluster) => cluster.isStoreBehind) ?? false;
+
+async function rememberStart(config: DaemonConfig, status: Daemon['status']): Promise<void> {
+  if (config.ephemeral) return;
+  saveLastStart(config.home, describeStart(await status(), config.startedWith));
 }
 
 function createAnnouncer(
@@ -134,7 +144,7 @@ export async function startDaemon(
   const recoveryChanges: string[] = [];
   try {
     if ('error' in parts) throw parts.error;
-    const { key, store, local, seed } = parts;
+    const { key, store, local, seed, applied } = parts;
     await checkStore(store, config);
     setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
@@ -173,17 +183,17 @@ export async function startDaemon(
     const services = store.isShared ? undefined : await startServices(context, seed);
     const { status, seedWarning } =
       services ?? (await (await import('./machines/startup.js')).startMachine(context, parts));
-    if (!config.ephemeral)
-      saveLastStart(config.home, describeStart(await status(), config.startedWith));
+    await rememberStart(config, status);
     state = 'READY';
     seeding.abort();
     cleanup.use(context.sockets.watch());
     if (services) startJobs(context, services);
     context.events.daemonEvent({ step: 'started', version: context.version, pid: process.pid });
-    const warnings = listStartWarnings(parts.notices, context, seedWarning);
+    if (applied && !isStoreBehind(services)) pruneKeptCopies(applied, log);
+    const warnings = listStartWarnings(applied, context, seedWarning);
     return { warnings, leniencies: context.leniencies, status, stop };
   } catch (error) {
     await stop();
-    throw mentionKeptFiles(mentionChanges(error, recoveryChanges), config.home);
+    throw mentionChanges(error, recoveryChanges);
   }
 }

@@ -67,8 +67,9 @@ function watchLifeline(end: () => void): void {
 }
 
 async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<number> {
-  const [{ startDaemon }, { openLog }] = await Promise.all([
+  const [{ startDaemon }, { endWithStore }, { openLog }] = await Promise.all([
     import('./daemon.js'),
+    import('./home/store-failure.js'),
     import('../core/logs/log.js'),
   ]);
   const log = openLog({ name: 'daemon', path: config.home.daemonLog });
@@ -77,15 +78,9 @@ async function run(config: DaemonConfig, opening: Promise<OpenedHome>): Promise<
   process.once('SIGTERM', end).once('SIGINT', end).on(STOP_SIGNAL, end);
   watchLifeline(end);
   const opened = await opening;
-  const failed = 'store' in opened.parts ? opened.parts.store.failed : undefined;
-  failed?.addEventListener('abort', () => {
-    if (!ending.signal.aborted)
-      log.fatal({ err: failed.reason }, 'the store can no longer be used');
-    ending.abort(failed.reason);
-  });
-  const daemon = await startDaemon(config, log, ending, opened, (text) =>
-    report({ text }, '--closing-fd'),
-  );
+  const tellOwner = (text: string): void => report({ text }, '--closing-fd');
+  if ('store' in opened.parts) endWithStore(opened.parts, { log, ending, tellOwner });
+  const daemon = await startDaemon(config, log, ending, opened, tellOwner);
   const status = await daemon.status();
   report({ ready: status, warnings: daemon.warnings });
   await dismiss();

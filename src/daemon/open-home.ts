@@ -8,6 +8,7 @@ import { readVariable } from '../core/processes/environment.js';
 import { hasDatabase, removeHome } from '../home/home-contents.js';
 import { findDaemon } from '../home/home-processes.js';
 import { loadInstallationKey, type InstallationKey } from '../store/sealed.js';
+import type { AppliedLogs } from '../store/sqlite/found-logs.js';
 import type { Store } from '../store/store.js';
 import { Cleanup } from '../core/tasks/cleanup.js';
 import { isHomeInPlace } from '../core/files/home-guard.js';
@@ -26,8 +27,7 @@ interface Stores {
   readonly store: Store;
   /** the home's own store, for what concerns only this machine; with SQLite it is `store` */
   readonly local: Store;
-  /** what was done about a restore of the home */
-  readonly notices: readonly string[];
+  readonly applied: AppliedLogs | undefined;
 }
 
 /** The result of opening a home (its parts or an error), and the functions that close it. */
@@ -111,9 +111,9 @@ async function open(config: DaemonConfig, cleanup: Cleanup): Promise<Stores> {
   }
   if (store.status === 'rejected') throw store.reason;
   if (key.status === 'rejected') throw key.reason;
-  const { local, notices } = store.value;
+  const { local, applied } = store.value;
   const records = await openRecords(config, { local, cleanup });
-  return { key: key.value ?? (await loadKey(config)), store: records, local, notices };
+  return { key: key.value ?? (await loadKey(config)), store: records, local, applied };
 }
 
 /** A new key could decrypt nothing, and would be in the way of a restore of the old one. */

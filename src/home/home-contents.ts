@@ -40,7 +40,8 @@ const REPLACED = /^root\.(crt|key)\.replaced-[0-9a-f]{12}$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
 const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
-const STORE = /^(store\.db(-wal|-shm|-journal)?|intent-1\.cluster-\w+\.\w+)$/;
+const STORE =
+  /^(store\.db(-wal|-shm|-journal)?|spare-copies\.json(\.new)?|intent-1\.cluster-\w+\.\w+)$/;
 const AUDIT = /^audit(\.\d+)?\.jsonl$/;
 const LOG = /^[^.]+\.log(\.\d+|\.new)?$/;
 const HSM_AUDIT = /\.jsonl(\.\d+)?$/;

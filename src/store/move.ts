@@ -53,7 +53,7 @@ export async function moveStore(options: MoveOptions): Promise<Moved> {
     if (!installation) refuse('This home has never been started, so there is nothing to move.');
     const location = decodeLocation(installation);
     if (!location) options.finishLeaving?.();
-    const { notice } = db;
+    const notice = db.applied?.notice;
     if (to === 'sqlite') {
       return { store, records: location ? await moveOut(db, location, options) : 0, notice };
     }

@@ -101,8 +101,9 @@ export interface Store extends StoreReader, AsyncDisposable {
   /** whether other processes can open the store at the same time */
   readonly isShared: boolean;
   /**
-   * Aborted, with the error as its reason, when a shared store closes itself because it was
-   * restored, moved or erased. Everything that this process has read may then be wrong.
+   * Aborted, with the error as its reason, when the store cannot go on: etcd was restored, moved or
+   * erased, or SQLite's file cannot be trusted. What this process has read may then be wrong, and a
+   * commit that has failed with this error may have been applied.
    */
   readonly failed?: AbortSignal;
   /**

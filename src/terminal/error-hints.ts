@@ -11,6 +11,8 @@ const SEE_MACHINES = '`keyspan status` shows the machines and their leader.';
 
 const BY_UNAVAILABLE_CAUSE: Readonly<Record<UnavailableCause, string>> = {
   'disk-full': "Free some space or quota on the disk that holds Keyspan's home, and try again.",
+  'disk-error':
+    "Check the quota, the free space and the health of the disk that holds Keyspan's home.",
   'home-changed': '`keyspan status` says what to do.',
   'store-failed': SEE_LOGS,
   'store-unreachable': 'Check that the daemon and, if it uses one, its etcd cluster are running.',

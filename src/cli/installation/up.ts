@@ -223,7 +223,7 @@ async function addTokens(
 }
 
 /**
- * Returns the status of a running daemon, waiting for it to finish starting.
+ * Returns the status of a running daemon, waiting for it to finish starting or stopping.
  * @throws KeyspanError KeyspanConnection if its sockets are gone
  */
 async function awaitRunning(
@@ -243,11 +243,11 @@ async function awaitRunning(
   }
   const { findAnyStatus } = await import('../../installation/operator-client.js');
   let status: InstallationStatus | undefined;
-  const hasStarted = async (): Promise<boolean> => {
+  const hasSettled = async (): Promise<boolean> => {
     status = await findAnyStatus(home);
-    return status?.state !== 'STARTING';
+    return status?.state !== 'STARTING' && status?.state !== 'STOPPING';
   };
-  await waitUntil(hasStarted, { deadline, pollMs: POLL_MS });
+  await waitUntil(hasSettled, { deadline, pollMs: POLL_MS });
   return status;
 }
 

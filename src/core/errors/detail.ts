@@ -75,6 +75,7 @@ export interface UnusableKey {
 /** Why a cluster cannot serve a request, if the reason is not that no HSM is active. */
 export type UnavailableCause =
   | 'disk-full'
+  | 'disk-error'
   | 'home-changed'
   | 'store-failed'
   | 'store-unreachable'

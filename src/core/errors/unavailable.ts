@@ -5,6 +5,7 @@ import type { ErrorDetail, UnavailableCause } from './detail.js';
 /** Every endpoint may send these, so they name no path, address or user. */
 export const UNAVAILABLE_MESSAGES: Readonly<Record<UnavailableCause, string>> = {
   'disk-full': 'The disk is full, so nothing new can be stored.',
+  'disk-error': 'The disk refused a write or a read. It may be failing, or a quota may be used up.',
   'home-changed': "Keyspan's home was deleted, replaced or renamed while it was running.",
   'store-failed': "Keyspan's store could not read or write its data.",
   'store-unreachable': "Keyspan's store does not respond. Try again later.",

@@ -13,7 +13,7 @@ import type { DaemonConfig } from '../config.js';
 import { KeyspanError } from '../../core/errors.js';
 import { isHomeInPlace } from '../../core/files/home-guard.js';
 import { hasTokensOrBackups } from '../../home/home-contents.js';
-import { listKeptFiles } from './store-folder.js';
+import { adviseKeptFiles } from './store-folder.js';
 import { ensureRootCertificate, type RootCertificateOptions } from './root-certificate.js';
 
 const AWS_ROOT = 'Emulated AWS CloudHSM root';
@@ -58,11 +58,9 @@ function requireNewHome(home: Home): void {
     `${home.root} has tokens or backups, but its database is empty or missing. Put a copy of ` +
     `${home.store} back.`;
   // the keys' records may be in a file that a start has kept
-  const message =
-    listKeptFiles(home).length > 0
-      ? problem
-      : `${problem} To give up all its keys instead, run \`keyspan down --delete\`.`;
-  throw new KeyspanError('KeyspanConfig', message);
+  const advice =
+    adviseKeptFiles(home) ?? 'To give up all its keys instead, run `keyspan down --delete`.';
+  throw new KeyspanError('KeyspanConfig', `${problem} ${advice}`);
 }
 
 async function makeAuthorities(store: Store, secrets: Secrets): Promise<void> {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { KeyspanError } from '../../core/errors.js';
 import { decodeLocation, encodeLocation, LOCATION_KEY } from '../../store/location.js';
 import { openStore } from '../../store/open.js';
+import type { AppliedLogs } from '../../store/sqlite/found-logs.js';
 import { SqliteStore } from '../../store/sqlite/sqlite.js';
 import type { Store } from '../../store/store.js';
 import type { Cleanup } from '../../core/tasks/cleanup.js';
@@ -11,7 +12,7 @@ import {
   takeCopiedRecords,
 } from '../../installation/nested-runs/daemon/home-copy.js';
 import { watchHome } from './home-watch.js';
-import { requireDatabaseOfLog } from './store-folder.js';
+import { explainStoreError, requireDatabaseOfLog } from './store-folder.js';
 
 function refuse(message: string): never {
   throw new KeyspanError('KeyspanConfig', message);
@@ -19,8 +20,7 @@ function refuse(message: string): never {
 
 interface LocalStore {
   readonly local: Store;
-  /** for whoever has started the daemon */
-  readonly notices: readonly string[];
+  readonly applied: AppliedLogs | undefined;
 }
 
 /**
@@ -31,13 +31,15 @@ export async function openLocalStore({ home, ephemeral }: DaemonConfig): Promise
   if (ephemeral) {
     const local = await openStore({ kind: 'memory', content: takeCopiedRecords(home) });
     watchHome(home, undefined);
-    return { local, notices: [] };
+    return { local, applied: undefined };
   }
   requireDatabaseOfLog(home);
   await persistCopiedRecords(home);
-  const local = await SqliteStore.open(home.store);
+  const local = await SqliteStore.open(home.store).catch((error: unknown) => {
+    throw explainStoreError(error, home);
+  });
   watchHome(home, local.watchFile(home.store));
-  return { local, notices: local.notice === undefined ? [] : [local.notice] };
+  return { local, applied: local.applied };
 }
 
 /**

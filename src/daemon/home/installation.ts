@@ -34,6 +34,7 @@ import {
   findOwnProcess,
   STOP_SIGNAL,
 } from '../../home/home-processes.js';
+import { inUse } from './store-folder.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
 const VERSION = 2;
@@ -119,13 +120,6 @@ async function clearLeftovers(home: Home): Promise<void> {
   }
   removeState(home);
 }
-
-const inUse = (home: Home): KeyspanError =>
-  new KeyspanError(
-    'StoreInUse',
-    `Another Keyspan daemon uses ${home.root}. ` +
-      'Stop it with `keyspan down`, or choose another home with --home.',
-  );
 
 /**
  * Records the running daemon and its sockets in the home. Only the owner of the store may do this.

@@ -2,7 +2,7 @@ import { isKeyspanError } from '../../core/errors.js';
 import { findHome } from '../../home/find-home.js';
 import { moveStore } from '../../store/move.js';
 import { finishLeaving, leaveEtcd } from './leave-etcd.js';
-import { requireDatabaseOfLog } from './store-folder.js';
+import { explainStoreError, requireDatabaseOfLog } from './store-folder.js';
 
 /**
  * The program behind `keyspan store move`, whose arguments are the home and the destination. It
@@ -17,6 +17,8 @@ async function main([root, to = '']: readonly string[]): Promise<object> {
       to,
       leave: (id, entries) => leaveEtcd(home, id, entries),
       finishLeaving: () => finishLeaving(home, to),
+    }).catch((error: unknown) => {
+      throw isKeyspanError(error, 'StoreInUse') ? explainStoreError(error, home) : error;
     });
     return { moved };
   } catch (error) {

@@ -1,20 +1,25 @@
 // What a start says about the files in a home's folder `store`.
-import { readdirSync, realpathSync } from 'node:fs';
-import { join } from 'node:path';
-import { KeyspanError, rewordError } from '../../core/errors.js';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isKeyspanError, KeyspanError, rewordError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { DATABASE_FILE, isKeptFile, type Home } from '../../core/home-paths.js';
 import { line } from '../../core/text/printable-text.js';
 import { hasTokensOrBackups } from '../../home/home-contents.js';
+import { findDaemon } from '../../home/home-processes.js';
 import { findLogs, hasContent } from '../../store/sqlite/found-logs.js';
+
+function locateDatabase(home: Home): string {
+  const path = join(home.store, DATABASE_FILE);
+  return tryOr(() => realpathSync(path), path);
+}
 
 /**
  * Call this before you open the database. SQLite would delete a log whose database is missing.
  * @throws KeyspanError KeyspanConfig
  */
 export function requireDatabaseOfLog(home: Home): void {
-  const path = join(home.store, DATABASE_FILE);
-  const database = tryOr(() => realpathSync(path), path);
+  const database = locateDatabase(home);
   const logs = findLogs(database);
   if (logs.length === 0 || hasContent(database) || !hasTokensOrBackups(home)) return;
   const message =
@@ -23,18 +28,43 @@ export function requireDatabaseOfLog(home: Home): void {
   throw new KeyspanError('KeyspanConfig', message);
 }
 
-export const listKeptFiles = ({ store }: Home): string[] =>
-  tryOr(() => readdirSync(store), [])
-    .filter(isKeptFile)
-    .map((name) => join(store, name));
+export const inUse = (home: Home): KeyspanError =>
+  new KeyspanError(
+    'StoreInUse',
+    `Another Keyspan daemon uses ${home.root}. ` +
+      'Stop it with `keyspan down`, or choose another home with --home.',
+  );
 
-/** A start may fail because this start, or an earlier one, has applied the wrong log. */
-export function mentionKeptFiles(error: unknown, home: Home): unknown {
-  const paths = listKeptFiles(home);
-  if (paths.length === 0) return error;
-  const mention =
-    line`Keyspan has kept these files of the store as it found them: ${paths.join(', ')}. ` +
-    'They may have the only records of your newest keys. To go back, copy all files with one ' +
-    'suffix over those without it.';
-  return rewordError(error, (message) => `${message}\n${mention}`);
+/** Adds what only the home knows to an error from opening its database. */
+export function explainStoreError(error: unknown, home: Home): unknown {
+  if (isKeyspanError(error, 'StoreInUse') && findDaemon(home)) return inUse(home);
+  // beside a log that does not fit it, the database itself may be good
+  const isDamaged =
+    isKeyspanError(error, 'StoreCorrupt') && findLogs(locateDatabase(home)).length === 0;
+  const advice = isDamaged ? adviseKeptFiles(home) : undefined;
+  return advice ? rewordError(error, (message) => `${message}\n${advice}`) : error;
+}
+
+/**
+ * Only for a database that is damaged, empty or missing, because the files are older than it.
+ * @returns undefined if no start has kept any
+ */
+export function adviseKeptFiles(home: Home): string | undefined {
+  const database = locateDatabase(home);
+  const paths = listKeptFiles(dirname(database));
+  if (paths.length === 0) return undefined;
+  return (
+    line`Earlier starts have kept these files, the newest first: ${paths.join(', ')}. They lack ` +
+    'all later changes, but you can go back to them if you have no newer copy. ' +
+    line`Move ${database} out of its folder, and keep it. Then copy all files with one suffix to ` +
+    'their names without it.'
+  );
+}
+
+function listKeptFiles(folder: string): string[] {
+  const readTime = (path: string): number => tryOr(() => statSync(path).mtimeMs, 0);
+  return tryOr(() => readdirSync(folder), [])
+    .filter(isKeptFile)
+    .map((name) => join(folder, name))
+    .toSorted((first, second) => readTime(second) - readTime(first));
 }

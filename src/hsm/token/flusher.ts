@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../core/assert.js';
 import { KeyspanError } from '../../core/errors.js';
 import { toUnavailableDetail } from '../../core/errors/unavailable.js';
 import { tryOr } from '../../core/fallback.js';
 import { flushPath, flushPathSync } from '../../core/files/flush.js';
+import { hasFreeSpace } from '../../core/files/free-space.js';
 import { inBatches } from '../../core/tasks/batch.js';
 import { SharedRead } from '../../core/tasks/shared-read.js';
 import { tornReason } from './keys/object-file.js';
@@ -74,7 +75,8 @@ export class Flusher {
     const result = await change();
     await this.flush();
     if (this.#tornFiles === tornBefore) return result;
-    const detail = toUnavailableDetail('disk-full');
+    const isFull = !hasFreeSpace(statfsSync(this.#directory));
+    const detail = toUnavailableDetail(isFull ? 'disk-full' : 'disk-error');
     throw new KeyspanError('HsmDeviceError', 'a file of the token was written only in part', {
       detail,
     });

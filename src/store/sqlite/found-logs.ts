@@ -11,8 +11,19 @@ export const hasContent = (path: string): boolean =>
   (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
 
 /** The journal of a commit that has not ended, or the log of a release up to 0.15.0. */
-export const findLogs = (database: string): string[] =>
-  [`${database}-journal`, `${database}-wal`].filter(hasContent);
+export const nameLogs = (database: string): string[] => [`${database}-journal`, `${database}-wal`];
+
+export const findLogs = (database: string): string[] => nameLogs(database).filter(hasContent);
+
+/** What an opening has done with the logs that it found. */
+export interface AppliedLogs {
+  /** for the user */
+  readonly notice: string;
+  /** the path of the database, without symbolic links */
+  readonly database: string;
+  /** what the names of the copies end in */
+  readonly suffix: string;
+}
 
 /** Copies of a database and its logs, from before SQLite has applied these. */
 export class FoundLogs {
@@ -77,15 +88,17 @@ export class FoundLogs {
   }
 
   /** A log of another database may do no visible damage, so only the user can tell. */
-  describe(): string {
+  describe(): AppliedLogs {
+    const database = this.#database;
+    const suffix = this.#suffix;
     const logs = this.#logs.join(' and ');
-    const copies = this.#files.map((file) => file + this.#suffix);
-    return (
+    const copies = this.#files.map((file) => file + suffix);
+    const notice =
       line`SQLite has applied ${logs}, which a daemon had left. The files as they were found are ` +
       line`kept as ${copies.join(' and ')}. Delete them once you have checked your keys. ` +
       'Only if you had replaced the database since that daemon ended, the log was not its own: ' +
-      line`stop Keyspan, and copy ${this.#database + this.#suffix} over ${this.#database}. ` +
-      'Otherwise that copy is incomplete without its log.'
-    );
+      line`stop Keyspan, save ${database} elsewhere, and copy ${database + suffix} over ` +
+      line`${database}. Otherwise that copy is incomplete without its log.`;
+    return { notice, database, suffix };
   }
 }

@@ -8,15 +8,16 @@ export const openDatabase = (file: string): Database =>
 /** The SQLite result codes that get special handling (sqlite.org/rescode.html). */
 const RESULTS: Readonly<Record<number, string>> = {
   5: 'SQLITE_BUSY',
+  10: 'SQLITE_IOERR',
   11: 'SQLITE_CORRUPT',
   13: 'SQLITE_FULL',
+  14: 'SQLITE_CANTOPEN',
   26: 'SQLITE_NOTADB',
-  778: 'SQLITE_IOERR_WRITE',
 };
 
 /** The name of the result code in an error of SQLite. */
 export function getResultCode(error: unknown): string | undefined {
   const { errcode: extended = 0 } = error as { readonly errcode?: number };
   // the low byte is the primary code
-  return RESULTS[extended] ?? RESULTS[extended & 0xff];
+  return RESULTS[extended & 0xff];
 }

@@ -3,14 +3,17 @@ import { chmodSync, closeSync, mkdirSync, openSync, realpathSync } from 'node:fs
 import { join } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { DATABASE_FILE } from '../../core/home-paths.js';
+import { line } from '../../core/text/printable-text.js';
+import { createDamageError, requireUndamaged } from './damage.js';
 import type { Database } from './database.js';
-import { FoundLogs } from './found-logs.js';
+import { FoundLogs, type AppliedLogs } from './found-logs.js';
 import { getResultCode, openDatabase } from './sqlite-driver.js';
 
 export interface OpenFile {
   readonly db: Database;
-  /** for the user, if a log was applied */
-  readonly notice: string | undefined;
+  /** without symbolic links */
+  readonly path: string;
+  readonly applied: AppliedLogs | undefined;
 }
 
 /** @throws StoreInUse, StoreCorrupt, or an error of SQLite or the file system */
@@ -20,8 +23,8 @@ export function openFile(directory: string): OpenFile {
   const db = openDatabase(file);
   try {
     configure(db);
-    checkIntegrity(db, directory);
-    return { db, notice: found?.describe() };
+    requireUndamaged(db, file);
+    return { db, path: file, applied: found?.describe() };
   } catch (cause) {
     db.close();
     const error = explainOpenError(cause, directory);
@@ -56,28 +59,15 @@ function configure(db: Database): void {
   db.exec('BEGIN EXCLUSIVE; COMMIT');
 }
 
-/** A copy that was made during a commit lacks its journal, so every opening checks. */
-function checkIntegrity(db: Database, directory: string): void {
-  const check = db.prepare<[], { integrity_check: string }>('PRAGMA integrity_check(1)');
-  const result = check.all()[0]?.integrity_check;
-  if (result !== 'ok') throw createDamageError(directory, result);
-}
-
 /** Maps SQLite's errors on opening a store to KeyspanErrors. */
 export function explainOpenError(error: unknown, directory: string): unknown {
   const code = getResultCode(error);
   if (code === 'SQLITE_BUSY') {
-    return new KeyspanError(
-      'StoreInUse',
-      `Another Keyspan daemon uses the store in ${directory}. ` +
-        'Stop it with `keyspan down`, or choose another home with --home.',
-    );
+    const message =
+      line`Another program has locked ${join(directory, DATABASE_FILE)}. It may be sqlite3, a ` +
+      'backup tool, or a Keyspan daemon in another container. Try again once it has ended.';
+    return new KeyspanError('StoreInUse', message);
   }
   const isDamaged = code === 'SQLITE_NOTADB' || code === 'SQLITE_CORRUPT';
   return isDamaged ? createDamageError(directory, error) : error;
-}
-
-function createDamageError(directory: string, cause: unknown): KeyspanError {
-  const message = `The store in ${directory} is damaged. Put back a saved copy of that folder.`;
-  return new KeyspanError('StoreCorrupt', message, { cause });
 }

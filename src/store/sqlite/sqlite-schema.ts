@@ -44,10 +44,15 @@ function deleteLeases(db: Database): void {
   db.exec('DELETE FROM entries WHERE lease IS NOT NULL');
 }
 
-/** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
-export const MIGRATIONS: readonly Migration[] = [createTables, deleteLeases];
+/** Releases with schema 2 would not keep the number up to date, and now refuse the home. */
+export function countEntries(db: Database): void {
+  db.exec("INSERT OR REPLACE INTO meta SELECT 'entries', count(*) FROM entries");
+}
 
-const readVersion = (db: Database): number =>
+/** Migration n takes schema n to n + 1. Never change a released migration; only append new ones. */
+export const MIGRATIONS: readonly Migration[] = [createTables, deleteLeases, countEntries];
+
+export const readVersion = (db: Database): number =>
   db.prepare<[], { user_version: number }>('PRAGMA user_version').get()?.user_version ?? 0;
 
 /**

@@ -35,6 +35,7 @@ const fromLeader = (code: ErrorCode): Promise<unknown> =>
 test.each<[string, unknown, RegExp]>([
   ['disk is full', failure('StoreFailed', 'disk-full'), /Free some space/],
   ['disk is full', failure('HsmDeviceError', 'disk-full'), /Free some space/],
+  ['disk refused a write', failure('StoreFailed', 'disk-error'), /Check the quota/],
   ['could not read or write', failure('StoreFailed'), /keyspan logs/],
   ['store does not respond', failure('StoreUnavailable'), /etcd/],
   ['token has failed', failure('HsmDeviceError'), /cluster check/],

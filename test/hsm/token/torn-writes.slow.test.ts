@@ -19,7 +19,7 @@ test('a key whose file is cut off is refused, and later ones are whole', MANY_ST
   const { KeyId } = (await kms.createKey({})).KeyMetadata;
 
   limitFiles('4096');
-  await expect(create()).rejects.toThrow('The disk is full');
+  await expect(create()).rejects.toThrow('a quota may be used up');
   await kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
   limitFiles('unlimited');
   await expect.poll(() => create().then(() => true, String), { timeout: 60_000 }).toBe(true);

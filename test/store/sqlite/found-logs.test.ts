@@ -50,13 +50,14 @@ function open(directory: string) {
   const database = new SqliteDatabase(directory);
   const records = database.range('', {}).entries.length;
   database.close();
-  return { records, notice: database.notice };
+  return { records, notice: database.applied?.notice };
 }
 
 const DELETE = 'DELETE FROM entries WHERE mod_revision % 2 = 0';
+const AS_OLD_RELEASE = 'PRAGMA journal_mode = WAL; PRAGMA user_version = 2';
 
 describe.each([
-  { log: 'store.db-wal', sql: `PRAGMA journal_mode = WAL; ${DELETE}`, records: 50 },
+  { log: 'store.db-wal', sql: `${AS_OLD_RELEASE}; ${DELETE}`, records: 50 },
   // the small cache makes SQLite write to the database before the commit
   { log: 'store.db-journal', sql: `PRAGMA cache_size = 1; BEGIN; ${DELETE}`, records: 100 },
 ])('$log', ({ log, sql, records }) => {

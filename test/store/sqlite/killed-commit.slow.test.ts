@@ -30,7 +30,7 @@ function read(directory: string) {
   const database = new SqliteDatabase(directory);
   const keys = database.range('', {}).entries.map(({ key }) => key);
   database.close();
-  return { keys: keys.join(''), notice: database.notice };
+  return { keys: keys.join(''), notice: database.applied?.notice };
 }
 
 function killAt(call: string, count: number) {

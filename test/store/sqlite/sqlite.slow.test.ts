@@ -170,10 +170,7 @@ test('a second process gets StoreInUse with advice', async () => {
   const store = await open(directory);
   await write(store, putOp('a'));
   const [line] = await readLines(start(directory, ''));
-  expect(line).toBe(
-    `StoreInUse Another Keyspan daemon uses the store in ${directory}. ` +
-      'Stop it with `keyspan down`, or choose another home with --home.',
-  );
+  expect(line).toContain(`StoreInUse Another program has locked ${directory}`);
   expect(await write(store, putOp('b'))).toBe(2);
 });
 
@@ -213,6 +210,18 @@ test('a file that cannot grow fails the change, but reads go on and nothing is l
   const store = await open(directory);
   for (let i = 0; i < Number(count); i += 1) expect(await store.get(`k/${i}`)).toBeDefined();
   expect(Number(count)).toBeGreaterThan(0);
+});
+
+test('a store whose thread ends says so, and a closed one does not', async () => {
+  const closed = await open(temporaryDirectory());
+  await closed[Symbol.asyncDispose]();
+  expect(closed.failed.aborted).toBe(false);
+  const started = once(process, 'worker');
+  const store = await open(temporaryDirectory());
+  const [thread] = await started;
+  await thread.terminate();
+  expect(store.failed.reason.message).toBe('The store stopped: its thread has ended.');
+  await expectCode(write(store, putOp('a')), 'StoreFailed');
 });
 
 test('a store of a newer Keyspan is refused unchanged', async () => {

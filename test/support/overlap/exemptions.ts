@@ -55,7 +55,8 @@ export const WITHOUT_CONFLICT = [
   exempt(
     'clean-up',
     `cluster/backups/backups.ts daemon/s3/s3-service.ts daemon/home/installation.ts
-    machines/joining/taken-files.ts machines/joining/shared-directory.ts daemon/machines/join.ts`,
+    machines/joining/taken-files.ts machines/joining/shared-directory.ts daemon/machines/join.ts
+    store/sqlite/kept-copies.ts`,
     'runs while a daemon starts or stops, or a store moves, when no request is served',
   ),
   exempt(
