@@ -1,6 +1,7 @@
 import {
   createCipheriv,
   createDecipheriv,
+  createHmac,
   hkdfSync,
   randomBytes,
   scrypt,
@@ -100,9 +101,17 @@ export async function sealerFromPassphrase(passphrase: string, salt: Uint8Array)
 /** Encrypts the secrets in the store. Each value is bound to its store key. */
 export class Sealer {
   readonly #key: Uint8Array;
+  readonly #fingerprintKey: Uint8Array;
 
   constructor(key: InstallationKey) {
     this.#key = key.derive('store values 1');
+    this.#fingerprintKey = key.derive('store fingerprints 1');
+  }
+
+  /** A keyed digest, which recognizes a secret later but lets no reader of the store guess it. */
+  fingerprint(secret: Uint8Array, storeKey: string): string {
+    const hmac = createHmac('sha256', this.#fingerprintKey);
+    return hmac.update(`${storeKey}\0`).update(secret).digest('hex');
   }
 
   /** Returns version, IV, ciphertext and tag: 29 bytes more than `plaintext`. */

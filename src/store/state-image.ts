@@ -19,6 +19,7 @@ export const RESTORED_PREFIXES = [
   KEYSPACE.completions,
   KEYSPACE.xksTenants,
   KEYSPACE.s3,
+  KEYSPACE.seededTokens,
   KEYSPACE.allLogGroups,
   'kms/key/',
   'kms/material/',

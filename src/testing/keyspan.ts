@@ -324,7 +324,7 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Applies a seed, which adds whatever does not exist yet.
+   * Applies a seed. It creates what is missing, and the entries that it lists follow its changes.
    * @param seed the path of a seed file (docs/guides/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {

@@ -87,7 +87,7 @@ export const PROCESSES: ImportRulesByProcess = {
         'cluster/users/actions operator pkcs11/server pkcs11/trace pkcs11/check console/server',
     ),
     'operator/seeds': rule(
-      'core protocol auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator',
+      'core protocol store auth audit cluster aws/kms aws/s3 pkcs11/softhsm operator',
     ),
     'operator/snapshots': rule(
       'core protocol store auth audit cluster aws/kms aws/s3 aws/xks-proxy/tenants operator',

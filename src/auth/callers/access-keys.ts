@@ -101,6 +101,23 @@ export class StoredAccessKeys implements AsyncDisposable {
     return { op: 'put', key: path, value: this.#sealer.seal(encodeAccessKey(key), path) };
   }
 
+  /** @see Sealer.fingerprint */
+  fingerprint(id: string, secret: Uint8Array): string {
+    return this.#sealer.fingerprint(secret, KEYSPACE.accessKey(id));
+  }
+
+  /** The ids of a principal's keys. It reads all keys, so a user's record is quicker. */
+  listIds(arn: string): string[] {
+    return this.#cache
+      .entries()
+      .flatMap(({ value }) => (value.principal.arn === arn ? value.id : []));
+  }
+
+  /** Whether this is the root of the installation's account, which must have a key. */
+  isOwnRoot(arn: string): boolean {
+    return arn === this.#root;
+  }
+
   /** Waits until reads include a commit. */
   async reached(revision: number): Promise<void> {
     await this.#cache.waitFor(revision);

@@ -31,6 +31,7 @@ import {
   type StoredPrincipal,
   type StoredProfile,
   type StoredRole,
+  type StoredRootSeed,
   type StoredUser,
 } from './principal-records.js';
 import { newServiceRole, serviceRoleName } from './service-roles.js';
@@ -204,6 +205,10 @@ export class Directory implements Identities, AsyncDisposable {
 
   organization(account: string): Organization | undefined {
     return this.#record(KEYSPACE.iamOrganization(account), 'organization');
+  }
+
+  rootSeed(account: string): StoredRootSeed | undefined {
+    return this.#record(KEYSPACE.iamRootSeed(account), 'root-seed');
   }
 
   user(account: string, name: string): StoredUser | undefined {

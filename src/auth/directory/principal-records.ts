@@ -13,6 +13,7 @@ import {
   text,
   type Infer,
 } from '../../protocol/schema.js';
+import { seedMemorySchema, type SeedMemory } from '../../protocol/seed-rule.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Entry } from '../../store/store.js';
 import { pickFields, decodeValue, encodeValue } from '../../store/value.js';
@@ -27,6 +28,8 @@ import { principalIdsSchema } from '../policies/principal-ids.js';
 const VERSION = 1;
 /** Version 2 of a role added `principalIds`. */
 const ROLE_VERSION = 2;
+/** Version 2 of a user added `seeded`. */
+const USER_VERSION = 2;
 
 const account = id<string>((value): value is string => isAccount(value));
 const word = text({ max: 1_024 });
@@ -62,6 +65,9 @@ const withPolicies = {
 };
 const userSchema = object({
   ...withPolicies,
+  v: oneOf(1, USER_VERSION),
+  /** the access keys that a seed last gave; absent if that is not known */
+  seeded: optional(seedMemorySchema),
   /** ids, oldest first; the keys are stored separately and encrypted */
   accessKeys: list(word, { max: 1_000 }),
   /** the ids of its groups */
@@ -109,6 +115,8 @@ const deletionsSchema = object({
 });
 /** The last user or role that has given up a name. Client certificates depend on it. */
 const formerHolderSchema = object({ v: oneOf(VERSION), id: word });
+/** The access keys that a seed last gave an account's root. */
+const rootSeedSchema = object({ v: oneOf(VERSION), seeded: seedMemorySchema });
 /** The organization that an account belongs to. */
 const organizationSchema = object({ v: oneOf(VERSION), id: word, path: word });
 
@@ -136,9 +144,15 @@ export type StoredPrincipal = StoredUser | StoredRole;
 export type PolicyHolder = StoredPrincipal | StoredGroup;
 export type StoredProfile = ProfileRecord & StoredRecord & { readonly kind: 'instance-profile' };
 export type StoredIamRecord = PolicyHolder | StoredPolicy | StoredProfile;
+export interface StoredRootSeed {
+  readonly kind: 'root-seed';
+  readonly seeded: SeedMemory;
+  readonly modRevision: number;
+}
 /** Anything under IAM's prefix in the store. */
 export type DirectoryEntry =
   | StoredIamRecord
+  | StoredRootSeed
   | (Organization & { readonly kind: 'organization' })
   | { readonly kind: 'former-holder'; readonly id: string }
   | (DeletionsRecord & { readonly kind: 'role-deletions' });
@@ -162,6 +176,9 @@ export function decodeIamRecord(entry: Entry): DirectoryEntry {
   if (kind === 'role-deletions') return { ...decodeValue(entry.value, deletionsSchema), kind };
   if (kind === 'former-holder') return { ...decodeValue(entry.value, formerHolderSchema), kind };
   if (kind === 'organization') return { ...decodeValue(entry.value, organizationSchema), kind };
+  if (kind === 'root-seed') {
+    return { ...decodeValue(entry.value, rootSeedSchema), kind, modRevision: entry.modRevision };
+  }
   if (kind === 'role') {
     const record = decodeValue(entry.value, roleSchema);
     return { ...record, kind, ...storedRecord(entry, iamArn(kind, record), inlineTexts(record)) };
@@ -219,11 +236,11 @@ const NAMED = ['id', 'account', 'name', 'path', 'createdAt'] as const;
 const COMMON = [...NAMED, 'tags'] as const;
 const WITH_POLICIES = [...COMMON, 'policies', 'attached', 'boundary'] as const;
 
-export const putUser = putter<UserRecord>(KEYSPACE.iamUser, [
-  ...WITH_POLICIES,
-  'accessKeys',
-  'groups',
-]);
+export const putUser = putter<UserRecord>(
+  KEYSPACE.iamUser,
+  [...WITH_POLICIES, 'accessKeys', 'groups', 'seeded'],
+  USER_VERSION,
+);
 export const putGroup = putter<GroupRecord>(KEYSPACE.iamGroup, [...NAMED, 'policies', 'attached']);
 export const putRole = putter<RoleRecord>(
   KEYSPACE.iamRole,
@@ -247,6 +264,11 @@ export const putOrganization = (member: string, organization: Organization): Put
   op: 'put',
   key: KEYSPACE.iamOrganization(member),
   value: encodeValue(VERSION, pickFields(organization, ['id', 'path'])),
+});
+export const putRootSeed = (owner: string, seeded: SeedMemory): Put => ({
+  op: 'put',
+  key: KEYSPACE.iamRootSeed(owner),
+  value: encodeValue(VERSION, { seeded }),
 });
 export const putFormerHolder = (holder: StoredPrincipal): Put => ({
   op: 'put',

@@ -1,15 +1,17 @@
-import { localizeArn, rootArn } from '../../core/arn.js';
-import type { CommitPart, Compare, Write } from '../../core/commit.js';
+import { isDeepStrictEqual } from 'node:util';
+import { localizeArn } from '../../core/arn.js';
+import { joinParts, type CommitPart, type Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newGroupId, newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import type { SeedReport, UnrecordedChoice } from '../../protocol/seed-rule.js';
 import { fillCommit } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
-import { isAccessKeyId, isSecretAccessKey } from '../../core/ids.js';
 import type { Directory } from './directory.js';
 import { parseSeededPolicy } from '../policies/policy-document.js';
 import type { Organization } from '../organization.js';
-import { parsePrincipal } from '../principal.js';
+import { bindPrincipals, listPrincipals, type PrincipalIds } from '../policies/principal-ids.js';
 import {
   iamArn,
   putGroup,
@@ -22,6 +24,14 @@ import {
   type RoleRecord,
   type UserRecord,
 } from './principal-records.js';
+import {
+  followAccessKeys,
+  followRootKeys,
+  listRootKeys,
+  type FollowedKeys,
+  type SeededAccessKey,
+  type SeedPass,
+} from './seeded-access-keys.js';
 
 interface SeededPolicy {
   readonly name: string;
@@ -45,23 +55,19 @@ interface SeededPrincipal extends Seeded {
   readonly boundary?: string | undefined;
 }
 
-interface SeededKey {
-  readonly id: string;
-  readonly secret: string;
-}
-
 export type SeededGroup = Omit<SeededPrincipal, 'tags' | 'boundary'>;
 
 export interface SeededUser extends SeededPrincipal {
   /** the names of its groups */
   readonly groups?: readonly string[] | undefined;
-  readonly accessKeys?: readonly SeededKey[] | undefined;
+  readonly accessKeys?: readonly SeededAccessKey[] | undefined;
 }
 
 /** Access keys of an account's root. */
 export interface SeededRoot {
   readonly account: string;
-  readonly accessKeys: readonly SeededKey[];
+  /** if absent, the root keeps its keys, because several seeds may add to one account */
+  readonly accessKeys?: readonly SeededAccessKey[] | undefined;
 }
 
 export interface SeededMembership {
@@ -88,12 +94,15 @@ export interface PrincipalSeed {
   readonly groups?: readonly SeededGroup[] | undefined;
   readonly users?: readonly SeededUser[] | undefined;
   readonly roles?: readonly SeededRole[] | undefined;
+  readonly unrecorded?: UnrecordedChoice | undefined;
 }
 
 /** The part of a commit for one item of a seed; empty if nothing changes. */
-interface Step {
-  readonly compares: readonly Compare[];
-  readonly writes: readonly Write[];
+interface Step extends CommitPart {
+  /** absent for an item that is new */
+  readonly report?: SeedReport | undefined;
+  /** the ids of the access keys that it withdraws */
+  readonly freedIds?: readonly string[];
 }
 
 /** `--as` ignores trust policies, so a role that is only used in that way needs none. */
@@ -113,52 +122,97 @@ const NONE: Step = { compares: [], writes: [] };
 const SESSION_SECONDS = 3_600;
 
 /**
- * Creates managed policies, groups, users, roles and access keys, in as few commits as possible.
- * Existing ones are updated and keep their ids; anything not in the seed is left alone.
- * Idempotent.
- * @param createdAt simulated time in seconds since 1970
+ * Makes every check of `seedPrincipals`, and changes nothing.
  * @throws MalformedPolicyDocumentException, ValidationException, NoSuchEntity for an unknown
- * policy or group, EntityAlreadyExists for another principal's access key
+ * policy or group, EntityAlreadyExists for another principal's access key, KeyspanConfig
  */
-export async function seedPrincipals(
-  directory: Directory,
-  seed: PrincipalSeed,
-  createdAt: number,
-): Promise<void> {
-  const { roots = [], policies = [], groups = [], users = [], roles = [] } = seed;
+export function checkPrincipalSeed(directory: Directory, seed: PrincipalSeed): void {
+  const { policies = [], groups = [], users = [], roles = [], unrecorded } = seed;
   const seededArns = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
   for (const one of groups) requirePolicies(directory, seededArns, `group ${one.name}`, one);
   for (const one of users) requireGroups(directory, groups, one);
   for (const one of users) requirePolicies(directory, seededArns, `user ${one.name}`, one);
   for (const one of roles) requirePolicies(directory, seededArns, `role ${one.name}`, one);
-  // users refer to their groups by id, so the groups must exist first
-  await commitSteps(
-    directory,
-    groups.map((one) => () => groupStep(directory, one, createdAt)),
-  );
-  await commitSteps(directory, [
-    ...(seed.memberships ?? []).map((one) => () => membershipStep(directory, one)),
-    ...roots.flatMap(({ account, accessKeys }) =>
-      accessKeys.map((key) => () => keyStep(directory, rootArn(account), { ...key, createdAt })),
-    ),
-    ...policies.map((one) => () => managedStep(directory, one, createdAt)),
-    ...users.map((one) => () => userStep(directory, one, createdAt)),
-    ...roles.map((one) => () => roleStep(directory, one, createdAt)),
-  ]);
+  const pass = { directory, createdAt: 0, unrecorded };
+  const freedIds = new Set(listWithdrawals(pass, seed).flatMap((step) => step().freedIds ?? []));
+  for (const step of listStages({ ...pass, freedIds }, seed).flat()) step();
 }
 
-async function commitSteps(directory: Directory, steps: readonly (() => Step)[]): Promise<void> {
-  let at = 0;
-  while (at < steps.length) {
-    let taken = 0;
+/**
+ * Creates managed policies, groups, users, roles and access keys, in as few commits as possible.
+ * Existing ones are updated and keep their ids; anything not in the seed is left alone. Access keys
+ * follow src/protocol/seed-rule.ts. Idempotent.
+ * @param createdAt simulated time in seconds since 1970
+ * @throws the errors of `checkPrincipalSeed`
+ */
+export async function seedPrincipals(
+  directory: Directory,
+  seed: PrincipalSeed,
+  createdAt: number,
+): Promise<SeedReport[]> {
+  checkPrincipalSeed(directory, seed);
+  const pass = { directory, createdAt, unrecorded: seed.unrecorded };
+  const withdrawals = listWithdrawals(pass, seed).filter((step) => step().writes.length > 0);
+  const reports: SeedReport[][] = [];
+  for (const steps of [withdrawals, ...listStages(pass, seed)]) {
+    reports.push(await commitSteps(directory, steps));
+  }
+  return reports.flat();
+}
+
+/** Access keys are withdrawn first, so that a seed can move one to another principal. */
+function listWithdrawals(
+  pass: SeedPass,
+  { roots = [], users = [] }: PrincipalSeed,
+): (() => Step)[] {
+  const withdrawing = { ...pass, isWithdrawing: true };
+  const steps = [
+    ...roots.map((root) => () => rootStep(withdrawing, root)),
+    ...users.map((user) => () => userStep(withdrawing, user)),
+  ];
+  return steps.map((evaluateStep) => () => {
+    const step = evaluateStep();
+    return step.freedIds?.length ? step : NONE;
+  });
+}
+
+/** Each stage needs the ids that the stages before it have committed. */
+function listStages(pass: SeedPass, seed: PrincipalSeed): (() => Step)[][] {
+  const { directory, createdAt } = pass;
+  const { memberships = [], roots = [], policies = [], groups = [], users = [], roles = [] } = seed;
+  const roleSteps = roles.map((one) => () => roleStep(directory, one, createdAt));
+  return [
+    groups.map((one) => () => groupStep(directory, one, createdAt)),
+    [
+      ...memberships.map((one) => () => membershipStep(directory, one)),
+      ...roots.map((one) => () => rootStep(pass, one)),
+      ...policies.map((one) => () => managedStep(directory, one, createdAt)),
+      ...users.map((one) => () => userStep(pass, one)),
+      ...roleSteps,
+    ],
+    // binds the trust policies to the users and roles that are new
+    roleSteps,
+  ];
+}
+
+async function commitSteps(
+  directory: Directory,
+  steps: readonly (() => Step)[],
+): Promise<SeedReport[]> {
+  const reports: SeedReport[] = [];
+  for (let at = 0; at < steps.length;) {
+    let taken: Step[] = [];
     await directory.change(() => {
+      const evaluated: Step[] = [];
       // leave space for the one compare that the directory adds
-      const { part, count } = fillCommit(evaluate(steps.slice(at)), 1);
-      taken = count;
+      const { part, count } = fillCommit(evaluate(steps.slice(at), evaluated), 1);
+      taken = evaluated.slice(0, count);
       return part;
     });
-    at += taken;
+    at += taken.length;
+    reports.push(...taken.flatMap(({ report }) => report ?? []));
   }
+  return reports;
 }
 
 /** Requires that all attached policies exist: a missing one would silently deny everything. */
@@ -194,12 +248,33 @@ function requireGroups(
   throw new KeyspanError('NoSuchEntity', message);
 }
 
-/** Evaluates steps only as they are needed. */
-function* evaluate(steps: readonly (() => Step)[]): Iterable<CommitPart> {
-  for (const step of steps) yield step();
+/** Evaluates steps only as they are needed, and adds each to `evaluated`. */
+function* evaluate(steps: readonly (() => Step)[], evaluated: Step[]): Iterable<CommitPart> {
+  for (const evaluateStep of steps) {
+    const step = evaluateStep();
+    evaluated.push(step);
+    yield step;
+  }
 }
 
-const sameAs = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+/** The fields of a seed that a record has under the same name. */
+const REPORTED_FIELDS = [
+  'name',
+  'path',
+  'tags',
+  'policies',
+  'attached',
+  'boundary',
+  'groups',
+  'trust',
+  'description',
+  'maxSessionSeconds',
+] as const;
+type Reported = { readonly [F in (typeof REPORTED_FIELDS)[number]]?: unknown };
+
+const listChanged = (present: Reported, record: Reported): string[] =>
+  REPORTED_FIELDS.filter((field) => !isDeepStrictEqual(present[field] ?? [], record[field] ?? []));
+
 const nameAndPath = ({ account, name, path = '/' }: Seeded) => ({ account, name, path });
 
 function membershipStep(directory: Directory, { account, organization }: SeededMembership): Step {
@@ -208,18 +283,18 @@ function membershipStep(directory: Directory, { account, organization }: SeededM
   const write: Write = organization
     ? putOrganization(account, organization)
     : { op: 'delete', key };
-  return { compares: [], writes: [write] };
+  const isNew = directory.organization(account) === undefined;
+  const report = isNew ? undefined : { entry: `account/${account}`, changed: ['organization'] };
+  return { compares: [], writes: [write], report };
 }
 
 function managedStep(directory: Directory, given: SeededManaged, createdAt: number): Step {
   parseSeededPolicy(given.text, 'identity');
   const present = directory.managedNamed(given.account, given.name);
   const { text, tags = [] } = given;
-  if (present) {
-    const { versions, path } = present;
-    const isCurrent = versions.some((one) => one.isDefault && one.text === text);
-    if (isCurrent && sameAs([path, present.tags], [given.path ?? '/', tags])) return NONE;
-  }
+  const isCurrent = present?.versions.some((one) => one.isDefault && one.text === text);
+  const settings = [given.path ?? '/', tags];
+  if (isCurrent && isDeepStrictEqual([present?.path, present?.tags], settings)) return NONE;
   const record: ManagedRecord = {
     ...nameAndPath(given),
     id: present?.id ?? newPolicyId(),
@@ -229,7 +304,9 @@ function managedStep(directory: Directory, given: SeededManaged, createdAt: numb
     versions: [{ id: 'v1', text, createdAt, isDefault: true }],
     nextVersion: 2,
   };
-  return putStep(putManaged(record), present?.modRevision);
+  const changed = present && [...listChanged(present, record), ...(isCurrent ? [] : ['policy'])];
+  const report = changed && { entry: `policy/${given.name}`, changed };
+  return { ...putStep(putManaged(record), present?.modRevision), report };
 }
 
 function groupStep(directory: Directory, given: SeededGroup, createdAt: number): Step {
@@ -239,71 +316,93 @@ function groupStep(directory: Directory, given: SeededGroup, createdAt: number):
     id: present?.id ?? newGroupId(),
     createdAt: present?.createdAt ?? createdAt,
   };
-  const put = putGroup(record);
-  if (present && sameBytes(putGroup(present), put)) return NONE;
-  return putStep(put, present?.modRevision);
+  return recordStep(putGroup, present, record);
 }
 
-function userStep(directory: Directory, given: SeededUser, createdAt: number): Step {
+function userStep(pass: SeedPass, given: SeededUser): Step {
+  const { directory, createdAt } = pass;
   const { accessKeys = [], groups = [] } = given;
   const groupIds = groups.flatMap((name) => directory.group(given.account, name)?.id ?? []);
   const present = directory.user(given.account, given.name);
-  const record: UserRecord = {
+  const matching: UserRecord = {
     ...principalRecord(given),
     id: present?.id ?? newUserId(),
     createdAt: present?.createdAt ?? createdAt,
-    accessKeys: [...new Set([...(present?.accessKeys ?? []), ...accessKeys.map(({ id }) => id)])],
+    accessKeys: [],
     ...(groupIds.length > 0 && { groups: [...new Set(groupIds)] }),
   };
-  const arn = iamArn('user', record);
-  const keys = accessKeys.map((key) => keyStep(directory, arn, { ...key, createdAt }));
-  const put = putUser(record);
-  const exists = present !== undefined && sameBytes(putUser(present), put);
-  const own = exists ? NONE : putStep(put, present?.modRevision);
-  return {
-    compares: [...own.compares, ...keys.flatMap((one) => one.compares)],
-    writes: [...own.writes, ...keys.flatMap((one) => one.writes)],
-  };
+  const user = pass.isWithdrawing ? (present ?? matching) : matching;
+  const arn = iamArn('user', user);
+  const holder = { arn, ids: present?.accessKeys ?? [], memory: present?.seeded };
+  const keys = followAccessKeys(pass, holder, accessKeys);
+  const record: UserRecord = { ...user, accessKeys: keys.ids, seeded: keys.memory };
+  return withAccessKeys(recordStep(putUser, present, record), keys);
 }
 
-function keyStep(
-  { keys }: Directory,
-  arn: string,
-  { id, secret, createdAt }: SeededKey & { readonly createdAt: number },
-): Step {
-  if (!isAccessKeyId(id) || !isSecretAccessKey(secret)) {
-    const message = `The access key ${id} has an invalid id or secret.`;
-    throw new KeyspanError('ValidationException', message);
-  }
-  const principal = parsePrincipal(arn);
-  const present = keys.stored(id);
-  if (present && present.value.principal.arn !== principal.arn) {
-    throw new KeyspanError(
-      'EntityAlreadyExists',
-      `The access key ${id} belongs to another principal.`,
-    );
-  }
-  const bytes = Buffer.from(secret, 'utf8');
-  if (present && bytes.equals(present.value.secret)) return NONE;
-  const put = keys.put({ id, secret: bytes, principal, active: true, createdAt });
-  return putStep(put, present?.modRevision);
+function rootStep(pass: SeedPass, { account, accessKeys }: SeededRoot): Step {
+  const entry = `the root of ${account}`;
+  const present = listRootKeys(pass.directory, account);
+  if (!accessKeys) return { ...NONE, report: { entry, kept: present } };
+  const report = present.length > 0 ? { entry } : undefined;
+  return withAccessKeys({ ...NONE, report }, followRootKeys(pass, { account, accessKeys }));
+}
+
+function withAccessKeys(own: Step, { part, changes, undecided }: FollowedKeys): Step {
+  const { report } = own;
+  const changed = [...(report?.changed ?? []), ...changes.map(({ name }) => name)];
+  return {
+    ...joinParts(own, part),
+    report: report && { ...report, changed, undecided },
+    freedIds: changes.flatMap(({ step, element }) => (step === 'withdraw' ? element : [])),
+  };
 }
 
 function roleStep(directory: Directory, given: SeededRole, createdAt: number): Step {
   const { trust, description, maxSessionSeconds = SESSION_SECONDS } = given;
-  parseSeededPolicy(trust, 'trust');
   const present = directory.role(given.account, given.name);
   const record: RoleRecord = {
     ...principalRecord(given),
     id: present?.id ?? newRoleId(),
     createdAt: present?.createdAt ?? createdAt,
     trust,
+    principalIds: bindTrust(directory, given, present?.principalIds),
     maxSessionSeconds,
     ...(description !== undefined && { description }),
   };
-  const put = putRole(record);
-  if (present && sameBytes(putRole(present), put)) return NONE;
-  return putStep(put, present?.modRevision);
+  return recordStep(putRole, present, record);
+}
+
+/**
+ * Binds a trust policy as saving it again would. A name that nobody has keeps its former id, so
+ * that a later namesake is not trusted.
+ */
+function bindTrust(
+  directory: Directory,
+  { name, trust }: SeededRole,
+  former: PrincipalIds = [],
+): PrincipalIds | undefined {
+  const arns = listPrincipals(parseSeededPolicy(trust, 'trust')).map(localizeArn);
+  const max = LIMITS.policy_principal_ids_max;
+  if (arns.length > max) {
+    const message = `role ${name}: A trust policy can name at most ${max} principals.`;
+    throw new KeyspanError('ValidationException', message);
+  }
+  const ids = new Map([...former, ...(bindPrincipals(directory, arns) ?? [])]);
+  const bound = [...ids].filter(([arn]) => arns.includes(arn));
+  return bound.length > 0 ? bound : undefined;
+}
+
+/** Writes a group, a user or a role, unless it is stored like that already. */
+function recordStep<R extends GroupRecord>(
+  toPut: (record: R) => Write & { op: 'put' },
+  present: (R & { readonly kind: string; readonly modRevision: number }) | undefined,
+  record: R,
+): Step {
+  const put = toPut(record);
+  if (!present) return putStep(put, undefined);
+  const step = sameBytes(toPut(present), put) ? NONE : putStep(put, present.modRevision);
+  const entry = `${present.kind}/${record.name}`;
+  return { ...step, report: { entry, changed: listChanged(present, record) } };
 }
 
 function principalRecord(given: SeededPrincipal) {

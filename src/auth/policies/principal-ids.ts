@@ -14,6 +14,10 @@ export const principalIdsSchema = optional(
   list(tuple(text({ max: 2_048 }), text({ max: 256 })), { max: LIMITS.policy_principal_ids_max }),
 );
 
+export const listPrincipals = ({ statements }: PolicyDocument): string[] => [
+  ...new Set(statements.flatMap(({ principals }) => principals?.texts ?? [])),
+];
+
 function findCurrentId(identities: Identities, arn: string): string | undefined {
   const principal = readPrincipal(arn);
   return principal && principal.type !== 'Account' ? identities.of(principal).userId : undefined;

@@ -4,7 +4,6 @@ import { isSeedPath } from '../../core/ids.js';
 import { isEnabledRegion, isKnownRegion } from '../../protocol/aws/regions.js';
 import type { AwsBreach } from '../../protocol/rules/aws-rules.js';
 import type { Identities } from '../policies/identities.js';
-import type { PolicyDocument } from '../policies/policy-document.js';
 import type { PrincipalIds } from '../policies/principal-ids.js';
 import { readPrincipal, type Principal } from '../principal.js';
 import { applyRule, type RuledRequest } from '../enforcement.js';
@@ -29,10 +28,6 @@ interface NamedPrincipals {
   /** creates AWS's error */
   readonly refuse: (reason: string, name: string) => Error;
 }
-
-export const listPrincipals = ({ statements }: PolicyDocument): string[] => [
-  ...new Set(statements.flatMap(({ principals }) => principals?.texts ?? [])),
-];
 
 /** @throws the error of `named.refuse`, if an enforced rule is broken */
 export function checkPrincipals(

@@ -37,7 +37,8 @@ export const DOCUMENT = string({
   max: 131_072,
   pattern: pattern('[\\u0009\\u000A\\u000D\\u0020-\\u00FF]+'),
 });
-export const ACCESS_KEY = string({ min: 16, max: 128, pattern: pattern('[\\w]+') });
+/** AWS demands 16 characters, but a seeded key may have a shorter id, and must be revocable. */
+export const ACCESS_KEY = string({ min: 3, max: 128, pattern: pattern('[\\w]+') });
 export const ROLE_DESCRIPTION = string({
   max: 1_000,
   pattern: pattern('[\\u0009\\u000A\\u000D\\u0020-\\u007E\\u00A1-\\u00FF]*'),

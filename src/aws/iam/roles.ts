@@ -13,8 +13,12 @@ import {
 } from '../../auth/directory/principal-records.js';
 import { malformed, parsePolicy } from '../../auth/policies/policy-document.js';
 import { BOUNDARY, on, TAGS } from '../../auth/policies/service-authorization.js';
-import { bindPrincipals, type PrincipalIds } from '../../auth/policies/principal-ids.js';
-import { checkPrincipals, listPrincipals } from '../../auth/rules/named-principals.js';
+import {
+  bindPrincipals,
+  listPrincipals,
+  type PrincipalIds,
+} from '../../auth/policies/principal-ids.js';
+import { checkPrincipals } from '../../auth/rules/named-principals.js';
 import { showPolicy } from '../../auth/rules/recreated-principals.js';
 import { checkConditions } from '../../auth/rules/partitions.js';
 import type { RuledRequest } from '../../auth/enforcement.js';

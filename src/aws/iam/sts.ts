@@ -77,7 +77,8 @@ export const STS_ACTIONS: QueryActions<StsParts> = {
     },
   }),
   GetAccessKeyInfo: action({
-    request: { AccessKeyId: required(string({ min: 16, max: 128, pattern: pattern('[\\w]*') })) },
+    // AWS demands 16 characters, but a seeded key may have a shorter id
+    request: { AccessKeyId: required(string({ min: 3, max: 128, pattern: pattern('[\\w]*') })) },
     access: on.everything,
     run: (parts, { AccessKeyId }) => {
       const key = parts.directory.keys.stored(AccessKeyId)?.value;

@@ -30,6 +30,7 @@ import {
   type IamActions,
   type IamParts,
 } from './entities.js';
+import { NEVER_SEEDED } from '../../protocol/seed-rule.js';
 import * as field from './fields.js';
 import { pageUnderPath } from './pagination.js';
 import { action, type QueryResult } from './query-service.js';
@@ -74,6 +75,7 @@ export const USER_ACTIONS: IamActions = {
         policies: [],
         attached: [],
         accessKeys: [],
+        seeded: NEVER_SEEDED,
         ...(PermissionsBoundary !== undefined && { boundary: PermissionsBoundary }),
       };
       await directory.change(() => {

@@ -42,8 +42,17 @@ import type {
 import { repeatResult } from './actions/repeated-request.js';
 import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
-import { planSeed, type SeedOutcome } from './jobs/seed-requests.js';
-import { explainSize, type KeySeed } from './jobs/seeding.js';
+import { seedConflict, type KeySeed } from './seeds/key-seed.js';
+import { explainSize } from './seeds/seed-creation.js';
+import { FreedAliases, planKey, type KeyPlan } from './seeds/seed-plan.js';
+import {
+  requestAliasMove,
+  requestSeed,
+  type AliasMove,
+  type SeedOutcome,
+  type SeedProgress,
+  type SeedRequest,
+} from './seeds/seed-requests.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { explainMissingCopies, toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
@@ -256,35 +265,48 @@ export class Kms implements AsyncDisposable {
     return await explainAccess(this.#parts, question, caller);
   }
 
-  /**
-   * Creates a seeded key, or gives it the seed's new policy, acting as its account's root. A key
-   * that stays as it is gets no audit record.
-   * @throws KeyspanError with an AWS code, or KeyspanConfig if another key has the id
-   */
-  async seedKey(seed: KeySeed, call: Call): Promise<SeedOutcome> {
-    const plan = planSeed(this.#parts, seed, call);
-    if (!plan) return 'present';
-    const { request, run, outcome } = plan;
-    const { action, caller } = request;
-    const arrival = { action, caller, call, door: SEED, beganMs: monotonic(), request };
-    try {
-      const response = await this.#change(request, run).catch(explainSize);
-      if (!response) return 'present';
-      this.#parts.records.settleKey(seed);
-      this.#service.answered(arrival, response);
-      return outcome;
-    } catch (error) {
-      throw this.#service.refused(arrival, error);
-    }
+  /** @see planKey */
+  planSeededKey(seed: KeySeed, call: Call): KeyPlan {
+    return planKey(this.#parts, seed, call);
   }
 
-  /** Creates an alias as its account's root, unless one with that name exists. */
+  findFreedAliases(plans: readonly KeyPlan[]): FreedAliases {
+    return new FreedAliases(this.#parts, plans);
+  }
+
+  /**
+   * Creates a seeded key, or makes it follow its seed, acting as its account's root. A key that
+   * stays as it is gets no audit record.
+   * @throws KeyspanError with an AWS code, or KeyspanConfig if the key cannot follow
+   */
+  async seedKey(seed: KeySeed, call: Call): Promise<SeedOutcome> {
+    const actions: string[] = [];
+    for (let isDone = false; !isDone;) {
+      const { calls, isPartial } = await this.#seed(requestSeed(this.#parts, seed, call));
+      actions.push(...calls.map(({ request }) => request.action));
+      isDone = !isPartial;
+    }
+    if (actions.includes('CreateKey')) return 'made';
+    return actions.length > 0 ? 'updated' : 'present';
+  }
+
+  /** @see requestAliasMove */
+  async moveSeededAlias(move: AliasMove, call: Call): Promise<void> {
+    await this.#seed(requestAliasMove(this.#parts, move, call));
+  }
+
+  /**
+   * Creates an alias as its account's root, unless it exists.
+   * @throws the errors of CreateAlias; KeyspanConfig if it refers to another key
+   */
   async seedAlias(
     { name, target }: { readonly name: string; readonly target: string },
     { account, region }: Pick<KeySeed, 'account' | 'region'>,
     call: Call,
   ): Promise<void> {
-    if (this.#parts.records.effectiveAlias(account, region, name)) return;
+    const alias = this.#parts.records.effectiveAlias(account, region, name);
+    if (alias?.target === target) return;
+    if (alias) throw seedConflict('The alias already refers to another key.');
     const caller = { principal: parsePrincipal(rootArn(account)), region };
     await this.perform(
       'CreateAlias',
@@ -330,6 +352,23 @@ export class Kms implements AsyncDisposable {
     await this.#parts.connections[Symbol.asyncDispose]();
     await this.#parts.usage[Symbol.asyncDispose]();
     await this.#parts.records[Symbol.asyncDispose]();
+  }
+
+  /** Makes one commit for a seed, and audits it as the requests that would have had its effect. */
+  async #seed({ request, run }: SeedRequest): Promise<SeedProgress> {
+    const beganMs = monotonic();
+    const toArrival = (made: KmsRequest): KmsArrival => {
+      const { action, caller, call } = made;
+      return { action, caller, call, door: SEED, beganMs, request: made };
+    };
+    try {
+      const progress = await this.#change(request, run).catch(explainSize);
+      for (const made of progress.calls)
+        this.#service.answered(toArrival(made.request), made.answer);
+      return progress;
+    } catch (error) {
+      throw this.#service.refused(toArrival(request), error);
+    }
   }
 
   #takeQuota({ action, caller }: KmsArrival, params: unknown): void {

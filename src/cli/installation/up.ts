@@ -190,7 +190,7 @@ async function applyToRunning(
   if (wanted) await applySeed(installation.home, wanted);
 }
 
-/** Applies a seed to a running daemon, which creates what is missing. */
+/** Applies a seed to a running daemon. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
   const { callLongRunning } = await import('../../installation/operator-client.js');
   const applying = callLongRunning(home, 'Seed', { path: seed.path });
@@ -199,7 +199,6 @@ async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
     `${made} created, ${present} already present.`;
   if (warning) note(warning);
   note(`Applied the seed. Keys: ${count(keys)}${tokens ? ` Tokens: ${count(tokens)}` : ''}`);
-  if (keys.updatedPolicies) note(`Key policies: ${keys.updatedPolicies} updated.`);
   if (tokens) (await import('../../installation/softhsm/create-tokens.js')).warnOfTokens(tokens);
 }
 

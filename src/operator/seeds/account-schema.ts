@@ -1,7 +1,11 @@
 import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey, isSeedPath } from '../../core/ids.js';
-import { TRUSTS_NOBODY, type SeededMembership } from '../../auth/directory/seed.js';
+import {
+  TRUSTS_NOBODY,
+  type SeededMembership,
+  type SeededRoot,
+} from '../../auth/directory/seed.js';
 import { readOrganization } from '../../auth/organization.js';
 import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import { looseInt, strictObject } from '../../protocol/file-schemas.js';
@@ -20,7 +24,7 @@ import { checked, policy, tags } from './seed-schemas.js';
 /** The principals and policies of all accounts in a seed, by kind. */
 export interface SeededAccounts {
   readonly memberships: readonly SeededMembership[];
-  readonly roots: readonly { readonly account: string; readonly accessKeys: AccessKeys }[];
+  readonly roots: readonly SeededRoot[];
   readonly policies: readonly (InAccount<Omit<Infer<typeof managedSchema>, 'policy'>> & {
     readonly text: string;
   })[];
@@ -30,7 +34,6 @@ export interface SeededAccounts {
 }
 
 type InAccount<T> = T & { readonly account: string };
-type AccessKeys = Infer<typeof accessKeys>;
 
 const NAME = /^[\w+=,.@-]{1,128}$/;
 
@@ -92,7 +95,7 @@ const LISTED_MAX = LIMITS.seed_principals_max;
 const accountSchema = strictObject({
   organization: optional(membership),
   /** the access keys of the account's root */
-  accessKeys: orElse(accessKeys, []),
+  accessKeys: optional(accessKeys),
   policies: orElse(list(managedSchema, { max: LISTED_MAX }), []),
   groups: orElse(list(groupSchema, { max: LISTED_MAX }), []),
   users: orElse(list(userSchema, { max: LISTED_MAX }), []),
@@ -118,7 +121,7 @@ export function readAccounts(value: unknown): SeededAccounts {
     memberships: accounts.flatMap(({ account, organization }) =>
       organization === undefined ? [] : { account, organization },
     ),
-    roots: accounts.filter((one) => one.accessKeys.length > 0).map(toRoot),
+    roots: accounts.map(toRoot),
     policies: accounts.flatMap(({ account, policies }) => policies.map(managedIn(account))),
     groups: accounts.flatMap(({ account, groups }) => groups.map((one) => ({ account, ...one }))),
     users: accounts.flatMap(({ account, users }) => users.map((one) => ({ account, ...one }))),
@@ -128,7 +131,7 @@ export function readAccounts(value: unknown): SeededAccounts {
 
 type Account = { readonly account: string } & Infer<typeof accountSchema>;
 
-const toRoot = ({ account, accessKeys: keys }: Account): SeededAccounts['roots'][number] => ({
+const toRoot = ({ account, accessKeys: keys }: Account): SeededRoot => ({
   account,
   accessKeys: keys,
 });
@@ -154,7 +157,7 @@ function refuseDuplicates(accounts: readonly Account[]): void {
       given.forEach(({ id }, nth) => {
         take(`key ${id}`, [account, ...at, 'accessKeys', `${nth}`, 'id'], 'is a duplicate key id');
       });
-    keys(one.accessKeys);
+    keys(one.accessKeys ?? []);
     one.users.forEach((user, at) => keys(user.accessKeys ?? [], 'users', `${at}`));
     for (const kind of ['policies', 'groups', 'users', 'roles'] as const) {
       one[kind].forEach(({ name: called }, at) => {

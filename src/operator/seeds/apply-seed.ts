@@ -1,39 +1,36 @@
 import type { Events } from '../../audit/events.js';
-import type { S3 } from '../../aws/s3/s3.js';
 import { wipe } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
-import { deadlineIn, pause } from '../../core/deadline.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
-import { hasCode, isPermanentLimit, TRANSIENT } from '../../core/errors/retryable.js';
-import { newRequestId } from '../../core/ids.js';
-import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import { retry } from '../../core/tasks/retry.js';
+import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../server.js';
 import { readVariable } from '../../core/processes/environment.js';
 import type { Directory } from '../../auth/directory/directory.js';
-import { seedPrincipals } from '../../auth/directory/seed.js';
-import type { SeedOutcome } from '../../aws/kms/jobs/seed-requests.js';
-import type { Kms } from '../../aws/kms/kms.js';
+import { checkPrincipalSeed, seedPrincipals } from '../../auth/directory/seed.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
+import type { SeedReport } from '../../protocol/seed-rule.js';
 import type { Callers } from '../../auth/callers.js';
+import type { BucketTarget } from './seeded-buckets.js';
 import type { SeededTokens } from './seeded-tokens.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './account-schema.js';
-import type { SeededKey } from './key-schema.js';
 import type { AccountRegion } from './foreign-resources.js';
-import { warnOfBreaches, warnOfSeed } from './seed-warnings.js';
+import { atPlace } from './seed-errors.js';
+import { describeChanges, warnOfDifferences } from './seed-reports.js';
+import { warnOfAccessKeys, warnOfBreaches, warnOfSeed } from './seed-warnings.js';
+import { planKeys, seedAliases, seedKeys, type KeyTarget } from './seeded-keys.js';
 
 /** The installation that receives a seed. */
 export interface SeedTarget {
   readonly served: {
-    readonly kms: Pick<Kms, 'seedKey' | 'seedAlias'>;
+    readonly kms: KeyTarget['kms'];
     readonly callers: Pick<Callers, 'directory'>;
-    readonly s3: { load(): Promise<S3> };
+    readonly s3: { load(): Promise<{ readonly context: BucketTarget['s3'] }> };
   };
-  readonly tokens: Pick<SeededTokens, 'apply'>;
+  readonly tokens: Pick<SeededTokens, 'apply' | 'check'>;
   /** the cluster that backs KMS, if there is one */
   readonly own: AccountRegion | undefined;
   readonly config: AccountRegion;
@@ -54,32 +51,46 @@ export const seedHandlers = (target: SeedTarget) =>
     },
   }) satisfies Partial<OperatorHandlers>;
 
+/** What has been done so far, for the user. */
+interface Progress {
+  result: SeedResult;
+  readonly reports: SeedReport[];
+  readonly warnings: string[];
+  /** what was left out, if the seed is applied leniently */
+  readonly skipped: string[] | undefined;
+}
+
+/** Applies one section of a seed, which has passed its checks. */
+type Application = () => Promise<void>;
+
+/** Checks one section of a seed, and changes nothing. */
+type Planner = (seed: Seed, target: SeedTarget, progress: Progress) => Promise<Application>;
+
 /**
- * Creates whatever in a seed is missing, with many keys in parallel, and then wipes the key
- * material. It is idempotent even after an interruption, because each key is created in one commit.
- * @throws KeyspanError the error of the first key that fails, identifying that key
+ * Makes an installation follow a seed (DESIGN.md), and then wipes the key material. All sections
+ * are checked before any is applied. After an interruption, applying it again does the rest.
+ * @throws KeyspanError the error of the first entry that fails, identifying that entry
  */
 export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedResult> {
   try {
-    if (seed.keys.length > 0 && !target.own) {
-      const message = 'The seed has keys, but this installation has no cluster of its own.';
-      throw new KeyspanError('KeyspanConfig', message, withKind('seed-needs-cluster'));
-    }
-    // tokens come first, because the profile may refuse them
-    const tokens = seed.tokens?.length ? await target.tokens.apply(seed.tokens) : undefined;
-    await seedAccounts(seed.accounts, target);
     const skipped = seed.skipped && [...seed.skipped];
-    const result = { ...(await seedKeys(seed.keys, target, skipped)), ...(tokens && { tokens }) };
-    skipped?.push(...(await seedAliases(seed, target)));
-    await createBuckets(seed, target);
+    const progress: Progress = {
+      result: { made: 0, present: 0 },
+      reports: [],
+      warnings: [],
+      skipped,
+    };
+    const applications: Application[] = [];
+    // keys and buckets are bound to the principals, so these must exist first
+    for (const plan of [planTokens, planAccounts, planKeysAndAliases, planBuckets]) {
+      applications.push(await plan(seed, target, progress));
+    }
+    for (const apply of applications) await apply();
     // the daemon is stopping, so the seed may be incomplete
-    if (target.signal.aborted) return result;
-    target.log.info(result, 'applied the seed');
+    if (target.signal.aborted) return progress.result;
+    target.log.info(progress.result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });
-    const policyWarnings = await reportBreaches(seed, target);
-    const seedWarnings = warnOfSeed({ ...seed, ...(skipped && { skipped }) });
-    const warning = [...seedWarnings, ...policyWarnings].join('\n');
-    return { ...result, ...(warning && { warning, policyWarnings }) };
+    return await describeResult(seed, target, progress);
   } catch (error) {
     // some principals and keys may have been created before the failure
     const code = isKeyspanError(error) ? error.code : 'InternalFailure';
@@ -88,6 +99,22 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
   } finally {
     for (const { materials } of seed.keys) wipe(...materials);
   }
+}
+
+async function describeResult(
+  seed: Seed,
+  target: SeedTarget,
+  { result, reports, warnings, skipped }: Progress,
+): Promise<SeedResult> {
+  const policyWarnings = [...warnOfDifferences(reports), ...(await reportBreaches(seed, target))];
+  const warning = [
+    ...describeChanges(reports),
+    ...warnings,
+    ...warnOfSeed({ ...seed, ...(skipped && { skipped }) }),
+    ...warnOfAccessKeys(seed, target.served.callers.directory),
+    ...policyWarnings,
+  ].join('\n');
+  return { ...result, ...(warning && { warning, policyWarnings }) };
 }
 
 /** @returns the warnings */
@@ -102,18 +129,36 @@ async function reportBreaches(seed: Seed, target: SeedTarget): Promise<string[]>
   );
 }
 
-async function seedAccounts(
-  accounts: SeededAccounts,
-  { served, clock }: SeedTarget,
-): Promise<void> {
-  if (Object.values(accounts).every((kind) => kind.length === 0)) return;
-  try {
-    const { directory } = served.callers;
-    await seedPrincipals(directory, spareOuterRole(accounts, directory), simulatedSeconds(clock));
-  } catch (error) {
-    throw withPath(error, 'accounts');
-  }
-}
+const NOTHING: Application = () => Promise.resolve();
+
+const planTokens: Planner = async ({ tokens: specs = [] }, { tokens }, progress) => {
+  if (specs.length === 0) return NOTHING;
+  for (const [at, spec] of specs.entries())
+    await atPlace(`tokens[${at}]`, () => tokens.check(spec));
+  return async () => {
+    progress.result = { ...progress.result, tokens: await tokens.apply(specs) };
+    for (const spec of specs) {
+      const checked = await tokens.check(spec);
+      if (!checked) continue;
+      await checked.remember();
+      progress.reports.push(checked.report);
+      for (const field of checked.differing) {
+        progress.warnings.push(line`Warning: token/${spec.label} keeps another ${field}.`);
+      }
+    }
+  };
+};
+
+const planAccounts: Planner = async ({ accounts, unrecorded }, { served, clock }, progress) => {
+  if (Object.values(accounts).every((kind) => kind.length === 0)) return NOTHING;
+  const { directory } = served.callers;
+  const seed = { ...spareOuterRole(accounts, directory), unrecorded };
+  await atPlace('accounts', () => checkPrincipalSeed(directory, seed));
+  return async () => {
+    const apply = () => seedPrincipals(directory, seed, simulatedSeconds(clock));
+    progress.reports.push(...(await atPlace('accounts', apply)));
+  };
+};
 
 /** An inner installation has copied the role under test, and its own seed must not replace that. */
 function spareOuterRole(accounts: SeededAccounts, directory: Directory): SeededAccounts {
@@ -126,94 +171,32 @@ function spareOuterRole(accounts: SeededAccounts, directory: Directory): SeededA
   };
 }
 
-async function createBuckets({ buckets = [] }: Seed, target: SeedTarget): Promise<void> {
-  if (buckets.length === 0) return;
-  const { account, region } = target.own ?? target.config;
-  const { context } = await target.served.s3.load();
-  const { seedBuckets } = await import('./seed-buckets.js');
-  const usual = { account, region, createdAt: context.simulated() };
-  await seedBuckets(context.buckets, buckets, usual);
-}
+const planKeysAndAliases: Planner = async (seed, { served, own, config, signal }, progress) => {
+  if (seed.keys.length > 0 && !own) {
+    const message = 'The seed has keys, but this installation has no cluster of its own.';
+    throw new KeyspanError('KeyspanConfig', message, withKind('seed-needs-cluster'));
+  }
+  const target = { kms: served.kms, usual: own ?? config, signal, skipped: progress.skipped };
+  const planned = planKeys(seed, target);
+  return async () => {
+    progress.result = { ...progress.result, ...(await seedKeys(planned, target)) };
+    progress.reports.push(...planned.reports);
+    await seedAliases(seed, target);
+  };
+};
 
-/** @param skipped gets the keys that conflict with stored ones, which are otherwise errors */
-async function seedKeys(
-  keys: readonly SeededKey[],
-  target: SeedTarget,
-  skipped?: string[],
-): Promise<SeedResult> {
-  const counts = { made: 0, present: 0, updated: 0 };
-  let next = 0;
-  let failure: unknown;
-  const work = async (): Promise<void> => {
-    while (next < keys.length && failure === undefined && !target.signal.aborted) {
-      const at = next;
-      next += 1;
-      try {
-        counts[await seedKeyWithRetries(keys[at] as SeededKey, target)] += 1;
-      } catch (error) {
-        const place = keys[at]?.place ?? `keys[${at}]`;
-        if (skipped && isKeyspanError(error, 'KeyspanConfig'))
-          skipped.push(`${place}: ${error.message}`);
-        else failure ??= withPath(error, place);
-      }
+const planBuckets: Planner = async (seed, { served, own, config }, progress) => {
+  const { buckets = [], unrecorded } = seed;
+  if (buckets.length === 0) return NOTHING;
+  const { context: s3 } = await served.s3.load();
+  const { checkBucket, seedBucket } = await import('./seeded-buckets.js');
+  const target = { s3, usual: own ?? config, unrecorded };
+  for (const [at, bucket] of buckets.entries()) {
+    await atPlace(`buckets[${at}]`, () => checkBucket(target, bucket));
+  }
+  return async () => {
+    for (const [at, bucket] of buckets.entries()) {
+      progress.reports.push(...(await atPlace(`buckets[${at}]`, () => seedBucket(target, bucket))));
     }
   };
-  // in place of local-kms, `ListKeys` shows the order of their creation
-  const length = skipped ? 1 : LIMITS.seed_keys_concurrent_max;
-  await Promise.all(Array.from({ length }, work));
-  if (failure !== undefined) throw failure;
-  const { made, present, updated } = counts;
-  return { made, present: present + updated, ...(updated > 0 && { updatedPolicies: updated }) };
-}
-
-/** @returns those that it has skipped */
-async function seedAliases(
-  { aliases = [] }: Seed,
-  { served, own, config }: SeedTarget,
-): Promise<string[]> {
-  const skipped: string[] = [];
-  for (const alias of aliases) {
-    const call = { requestId: newRequestId(), deadline: deadlineIn(LIMITS.work_timeout_ms) };
-    await served.kms.seedAlias(alias, own ?? config, call).catch((error: unknown) => {
-      if (!isKeyspanError(error)) throw error;
-      skipped.push(`${alias.name}: ${error.message}`);
-    });
-  }
-  return skipped;
-}
-
-/** HSMs may be briefly unavailable while they create thousands of keys. */
-const seedKeyWithRetries = (key: SeededKey, target: SeedTarget): Promise<SeedOutcome> =>
-  retry(() => seedKey(key, target), {
-    when: (error) =>
-      hasCode(...TRANSIENT)(error) && !isPermanentLimit(error) && !target.signal.aborted,
-    attempts: LIMITS.seed_attempts_max,
-    beforeRetry: () => pause(LIMITS.seed_retry_ms),
-  });
-
-/** Creates a key, then its replicas. */
-async function seedKey(
-  { replicaRegions = [], ...key }: SeededKey,
-  { served, own, config }: SeedTarget,
-): Promise<SeedOutcome> {
-  const { account, region } = own ?? config;
-  const primary = { account, region, ...key };
-  const replicas = replicaRegions.map((one) => ({
-    ...primary,
-    region: one,
-    primaryRegion: primary.region,
-  }));
-  let outcome: SeedOutcome = 'present';
-  for (const seed of [primary, ...replicas]) {
-    const deadline = deadlineIn(LIMITS.work_timeout_ms);
-    const found = await served.kms.seedKey(seed, { requestId: newRequestId(), deadline });
-    if (outcome !== 'made' && found !== 'present') outcome = found;
-  }
-  return outcome;
-}
-
-function withPath(error: unknown, at: string): unknown {
-  if (!isKeyspanError(error)) return error;
-  const message = `The seed cannot be used: ${at}: ${error.message}`;
-  return new KeyspanError(error.code, message, { cause: error });
-}
+};

@@ -7,7 +7,7 @@ import { digestGrantTerms, type GrantTerms } from '../../aws/kms/records/grant-r
 import { readTerms } from '../../aws/kms/grants/grant-terms.js';
 import { MATERIAL_TAG } from '../../aws/kms/formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
-import type { KeySeed } from '../../aws/kms/jobs/seeding.js';
+import type { KeySeed } from '../../aws/kms/seeds/key-seed.js';
 import { accountId, looseFlag, looseInt, strictObject } from '../../protocol/file-schemas.js';
 import {
   SchemaError,
@@ -29,8 +29,6 @@ import { withSchemaErrors, checked, policy, tags } from './seed-schemas.js';
 /** A seeded key; account and region default to the installation's. */
 export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
   Partial<Pick<KeySeed, 'account' | 'region'>> & {
-    /** for a multi-Region key, the regions of its replicas */
-    readonly replicaRegions?: readonly string[];
     /** where the file defines it, if not under `keys` */
     readonly place?: string;
   };

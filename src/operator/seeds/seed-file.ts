@@ -5,11 +5,12 @@ import { decodeText, InputError } from '../../core/text/input-text.js';
 import { LIMITS } from '../../core/limits.js';
 import { strictObject } from '../../protocol/file-schemas.js';
 import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
-import { SchemaError, optional, orElse } from '../../protocol/schema.js';
+import { SchemaError, object, oneOf, optional, orElse } from '../../protocol/schema.js';
+import { UNRECORDED_CHOICES, type UnrecordedChoice } from '../../protocol/seed-rule.js';
 import { findNoBreakSpace, parseInputYaml } from '../../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed, type SeededAlias, type Skip } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './account-schema.js';
-import type { SeededBucket } from './seed-buckets.js';
+import type { SeededBucket } from './bucket-schema.js';
 import { readKeys, type SeededKey } from './key-schema.js';
 import { loadPolicyFiles } from './policy-files.js';
 
@@ -22,6 +23,8 @@ export interface Seed {
   readonly keys: readonly SeededKey[];
   readonly tokens?: readonly TokenSpec[];
   readonly buckets?: readonly SeededBucket[];
+  /** decides the differences that a home cannot trace to a seed or to its user */
+  readonly unrecorded?: UnrecordedChoice;
   readonly isOfLocalKms?: true;
   /** those that do not come with their keys */
   readonly aliases?: readonly SeededAlias[];
@@ -29,7 +32,11 @@ export interface Seed {
   readonly skipped?: readonly string[];
 }
 
+/** It is also allowed in a seed of local-kms. */
+const OPTIONS = { unrecorded: optional(oneOf(...UNRECORDED_CHOICES)) };
+
 const SECTIONS = {
+  ...OPTIONS,
   accounts: orElse(readAccounts, readAccounts({})),
   keys: orElse(readKeys, []),
   tokens: optional(tokenSpecs),
@@ -38,7 +45,7 @@ const SECTIONS = {
 /** S3's code is loaded only for a seed that has buckets. */
 async function readSections(value: unknown): Promise<Seed> {
   const hasBuckets = Object.hasOwn(Object(value) as object, 'buckets');
-  const buckets = hasBuckets ? (await import('./seed-buckets.js')).readBuckets : () => [];
+  const buckets = hasBuckets ? (await import('./bucket-schema.js')).readBuckets : () => [];
   return strictObject({ ...SECTIONS, buckets: optional(buckets) })(value);
 }
 
@@ -98,7 +105,13 @@ async function parseLocalKmsSeed(content: string, skip?: Skip): Promise<Seed> {
   const value = dropIgnoredSections(
     await parseInputYaml(content, { schema: 'failsafe', allowsDuplicates: !!skip }),
   );
-  return { accounts: readAccounts({}), ...readLocalKmsSeed(value, skip), isOfLocalKms: true };
+  const { unrecorded, ...sections } = value as Record<string, unknown>;
+  return {
+    accounts: readAccounts({}),
+    ...readLocalKmsSeed(sections, skip),
+    ...object(OPTIONS)({ unrecorded }),
+    isOfLocalKms: true,
+  };
 }
 
 /** Removes empty sections, and fields that start with `x-`, which hold YAML anchors. */

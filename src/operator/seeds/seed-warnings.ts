@@ -1,7 +1,9 @@
 import type { Identities } from '../../auth/policies/identities.js';
+import type { Directory } from '../../auth/directory/directory.js';
 import { isEnforced } from '../../auth/enforcement.js';
 import type { RuleBreach } from '../../core/call.js';
 import { isKmsKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
 import { line } from '../../core/text/printable-text.js';
 import { explainBreach, type AwsRuleId } from '../../protocol/rules/aws-rules.js';
 import type { Seed } from './seed-file.js';
@@ -23,17 +25,16 @@ export function warnOfSeed({
   if (skipped.length > SKIPS_SHOWN_MAX)
     warnings.push(`Warning: ${skipped.length - SKIPS_SHOWN_MAX} more were skipped.`);
   // an empty seed is usually the wrong file, or the output of a script that failed
-  if (
-    [...Object.values(accounts), keys, tokens, buckets, skipped].every((part) => part.length === 0)
-  ) {
+  const { roots, ...others } = accounts;
+  const rootKeys = roots.flatMap(({ accessKeys }) => (accessKeys ? [accessKeys] : []));
+  const parts = [...Object.values(others), rootKeys, keys, tokens, buckets, skipped];
+  if (parts.every((part) => part.length === 0)) {
     return ['Warning: the seed is empty. It has no accounts, keys, tokens or buckets to create.'];
   }
   const free = keys.map(({ id }) => id).filter((id): boolean => !isKmsKeyId(id));
   if (free.length > 0) {
-    const more = free.length > IDS_SHOWN_MAX ? ` and ${free.length - IDS_SHOWN_MAX} more` : '';
-    const shown = free.slice(0, IDS_SHOWN_MAX).join(', ');
     warnings.push(
-      `Warning: AWS's key ids are UUIDs in lower case, unlike the seed's ${shown}${more}.`,
+      `Warning: AWS's key ids are UUIDs in lower case, unlike the seed's ${listFirst(free)}.`,
     );
   }
   const arnAccount = keys[0]?.arnAccount;
@@ -44,6 +45,21 @@ export function warnOfSeed({
     );
   }
   return warnings;
+}
+
+/** Call it after the seed has been applied, so that keys from CreateAccessKey count too. */
+export function warnOfAccessKeys({ accounts }: Seed, directory: Directory): string[] {
+  const max = LIMITS.iam_access_keys_per_user_max;
+  const names = accounts.users.flatMap(({ account, name }) =>
+    (directory.user(account, name)?.accessKeys.length ?? 0) > max ? name : [],
+  );
+  if (names.length === 0) return [];
+  return [`Warning: AWS allows a user only ${max} access keys, unlike ${listFirst(names)}.`];
+}
+
+function listFirst(names: readonly string[]): string {
+  const more = names.length > IDS_SHOWN_MAX ? ` and ${names.length - IDS_SHOWN_MAX} more` : '';
+  return names.slice(0, IDS_SHOWN_MAX).join(', ') + more;
 }
 
 const BREACHES_SHOWN_MAX = 10;

@@ -8,8 +8,9 @@ import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { createToken } from '../token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import { checkPins, type CheckedPins, type PinField, type PinParts } from './token-pins.js';
 
-interface TokenParts {
+interface TokenParts extends PinParts {
   readonly config: { readonly pkcs11Profile: string };
   readonly ending: AbortController;
   readonly events: Events;
@@ -45,14 +46,8 @@ export class SeededTokens {
    * @throws KeyspanError KeyspanUsage unless the profile is `softhsm`
    */
   async apply(specs: readonly TokenSpec[]): Promise<TokenSeedResult> {
-    const { config, ending } = this.#context;
-    if (config.pkcs11Profile !== 'softhsm') {
-      const message =
-        `Tokens need the softhsm profile, but the installation is running with the ` +
-        `${config.pkcs11Profile} profile. To change that, run ` +
-        '`keyspan restart --pkcs11-profile softhsm`.';
-      throw new KeyspanError('KeyspanUsage', message);
-    }
+    const { ending } = this.#context;
+    this.#requireProfile();
     return await this.#lock.exclusive(async () => {
       const result = { made: 0, present: 0, withOtherPin: [] as string[] };
       const unavailable: string[] = [];
@@ -75,6 +70,19 @@ export class SeededTokens {
   }
 
   /**
+   * Compares the PINs of a seed's token with those that a seed last gave it.
+   * @returns undefined if the token does not exist
+   * @throws the errors of `checkPins`; KeyspanUsage unless the profile is `softhsm`
+   */
+  async check(spec: TokenSpec): Promise<CheckedPins | undefined> {
+    this.#requireProfile();
+    const token = this.#list().find(({ info }) => info?.label === spec.label);
+    if (!token) return undefined;
+    const accepts = (field: PinField, pin: string) => this.#hasPin(token, pin, field);
+    return await checkPins(this.#context, spec, { serial: token.serial, accepts });
+  }
+
+  /**
    * Returns the first token of the most recent request, or else the oldest token, or else the free
    * slot.
    */
@@ -94,6 +102,16 @@ export class SeededTokens {
   /** Keeps `keyspan env` current after the operator has changed a PIN. */
   notePin(serial: string, pin: string): void {
     if (this.#named?.serial === serial) this.#named = { serial, pin };
+  }
+
+  #requireProfile(): void {
+    const { pkcs11Profile } = this.#context.config;
+    if (pkcs11Profile === 'softhsm') return;
+    const message =
+      `Tokens need the softhsm profile, but the installation is running with the ` +
+      `${pkcs11Profile} profile. To change that, run ` +
+      '`keyspan restart --pkcs11-profile softhsm`.';
+    throw new KeyspanError('KeyspanUsage', message);
   }
 
   #remember(serial: string, pin: string, isRight: boolean | undefined): void {
@@ -125,10 +143,15 @@ export class SeededTokens {
   }
 
   /** @returns undefined if no HSM can serve the token */
-  async #hasPin(token: Partition, pin: string): Promise<boolean | undefined> {
-    const { isUserPin } = await import('../../pkcs11/softhsm/inspection.js');
+  async #hasPin(
+    token: Partition,
+    pin: string,
+    field: PinField = 'pin',
+  ): Promise<boolean | undefined> {
+    const { isSoPin, isUserPin } = await import('../../pkcs11/softhsm/inspection.js');
+    const isRight = field === 'pin' ? isUserPin : isSoPin;
     try {
-      if (await isUserPin(token, Buffer.from(pin))) return true;
+      if (await isRight(token, Buffer.from(pin))) return true;
     } catch (error) {
       if (!isKeyspanError(error, 'VaultUnavailable')) throw error;
       this.#context.log.warn({ err: error, serial: token.serial }, 'a seeded token is unavailable');

@@ -57,6 +57,14 @@ const BUFFER_BYTES = 2_048;
 export const isUserPin = (partition: Partition, pin: Uint8Array): Promise<boolean> =>
   withSession(partition, (session) => logIn(session, pin));
 
+/** Checks whether `pin` is the PIN of the token's security officer. */
+export const isSoPin = (partition: Partition, pin: Uint8Array): Promise<boolean> =>
+  withSession(
+    partition,
+    (session) => logIn(session, pin, CKU.SO),
+    CKF.SERIAL_SESSION | CKF.RW_SESSION,
+  );
+
 /**
  * Lists a token's objects. Private ones need the user's PIN.
  * @returns undefined if the PIN is wrong

@@ -244,17 +244,15 @@ export interface PlacedFault extends ListedFault {
   readonly cluster?: string;
 }
 
-/** How many keys were created, and how many already existed and were left unchanged. */
+/** How many keys were created, and how many already existed. */
 export interface SeedResult {
   readonly made: number;
   readonly present: number;
-  /** how many of the present keys have got the seed's new policy; absent if none has */
-  readonly updatedPolicies?: number;
   /** only if the seed has tokens */
   readonly tokens?: TokenSeedResult;
-  /** what is probably a mistake in the seed, one line for each */
+  /** what the seed has changed, and what is probably a mistake in it, one line for each */
   readonly warning?: string;
-  /** the lines of `warning` that are about policies */
+  /** the lines of `warning` that say that a policy or another part of the seed has no effect */
   readonly policyWarnings?: readonly string[];
 }
 

@@ -70,7 +70,7 @@ test("an account with its root's keys, policies, users and roles", async () => {
 
 test('an empty account', async () => {
   expect(await read({})).toEqual({
-    roots: [],
+    roots: [{ account: '111122223333' }],
     policies: [],
     groups: [],
     users: [],

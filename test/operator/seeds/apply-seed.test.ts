@@ -32,13 +32,20 @@ const buildKey = (at: number, changes: Partial<SeededKey> = {}): SeededKey => ({
   ...changes,
 });
 
-const NO_KEYS: Pick<KmsFixture['kms'], 'seedKey'> = {
-  seedKey: () => Promise.reject(new Error('no key is wanted')),
-};
+const NO_KEYS = {} as Kms;
 const NONE = { roots: [], policies: [], groups: [], users: [], roles: [] };
 const buildSeed = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
 
 type Kms = SeedTarget['served']['kms'];
+
+/** The fixture's KMS, with a fault in the way of each key. */
+const interpose = ({ kms }: KmsFixture, seedKey: Kms['seedKey']): Kms => ({
+  planSeededKey: kms.planSeededKey.bind(kms),
+  findFreedAliases: kms.findFreedAliases.bind(kms),
+  moveSeededAlias: kms.moveSeededAlias.bind(kms),
+  seedAlias: kms.seedAlias.bind(kms),
+  seedKey,
+});
 
 /** A seed target with this KMS, and without principals unless given. */
 const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget => ({
@@ -123,13 +130,16 @@ describe('a seed', () => {
   });
 
   test('stops at the first failure, and reports it', async () => {
+    await using at = await KmsFixture.open();
     const asked: string[] = [];
     const seedKey: Kms['seedKey'] = async ({ id }) => {
       asked.push(id);
       await Promise.resolve();
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
     };
-    await expect(applySeed(buildSeed(many(500)), buildTarget({ seedKey }))).rejects.toMatchObject({
+    await expect(
+      applySeed(buildSeed(many(500)), buildTarget(interpose(at, seedKey))),
+    ).rejects.toMatchObject({
       code: 'KeyUnavailableException',
       message: 'The seed cannot be used: keys[0]: No HSM is active.',
     });
@@ -144,7 +154,7 @@ describe('a seed', () => {
       if (refused > 2) return await at.kms.seedKey(seed, call);
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
     };
-    expect(await applySeed(buildSeed(many(3)), buildTarget({ seedKey }))).toEqual({
+    expect(await applySeed(buildSeed(many(3)), buildTarget(interpose(at, seedKey)))).toEqual({
       made: 3,
       present: 0,
     });

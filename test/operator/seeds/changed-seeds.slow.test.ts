@@ -5,14 +5,15 @@ import { keyspan } from '../../support/daemon/command.js';
 import { Installation } from '../../support/daemon/installation.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { Machines } from '../../support/machines/machines.js';
+import { listSeedFields } from '../../support/aws/seeded-home.js';
 import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const UP = ['up', '--detach'];
 
-function writeSeed(key: object): string {
+function writeSeed(key: object, more: object = {}): string {
   const path = join(temporaryDirectory(), 'seed.json');
-  writeFileSync(path, JSON.stringify({ keys: [key] }));
+  writeFileSync(path, JSON.stringify({ keys: [key], ...more }));
   return path;
 }
 
@@ -52,17 +53,83 @@ test("a restore and a restart keep the record of the seed's policy", MANY_STEPS,
   expect(await read()).toBe('Second');
 });
 
-test("an old home notes the seed's policy, and follows its next change", async () => {
-  await using daemon = unpackHome(join(import.meta.dirname, '../../vectors/home-v1/home.tar.gz'));
+test.each(['home-v1', 'home-0.16.0'])(
+  '%s names what differs, until it is told to follow',
+  async (name) => {
+    const vectors = join(import.meta.dirname, '../../vectors');
+    await using daemon = unpackHome(join(vectors, name, 'home.tar.gz'));
+    await daemon.up({ port: 0 });
+    const home = daemon.home.root;
+    const { run } = usePolicies(home, KEY);
+    const key = { ...KEY, enabled: false };
+    const describe = () => run('call', 'DescribeKey', '{"KeyId":"alias/seeded"}');
+    const apply = async (more?: object): Promise<string> =>
+      (await keyspan([...UP, '--seed', writeSeed(key, more)], { home })).stderr;
+    const warning =
+      /differs from the seed in: enabled, aliases.alias\/seeded.*\n.*unrecorded: overwrite/;
+    expect(await apply()).toMatch(warning);
+    expect(await apply()).toMatch(warning);
+    expect(await describe()).toContain('"KeyState": "Enabled"');
+    expect(await apply({ unrecorded: 'overwrite' })).toContain(
+      `The seed has changed key/${KEY.id}`,
+    );
+    expect(await run('call', 'DescribeKey', JSON.stringify({ KeyId: KEY.id }))).toContain(
+      'Disabled',
+    );
+    expect(await run('call', 'ListAliases')).not.toContain('alias/seeded');
+    expect(await apply()).not.toMatch(/differs|has changed/);
+  },
+);
+
+test("a key of 0.16.0 still follows its seed's policy", async () => {
+  await using daemon = unpackHome(
+    join(import.meta.dirname, '../../vectors/home-0.16.0/home.tar.gz'),
+  );
   await daemon.up({ port: 0 });
-  const { run, seed, read } = usePolicies(daemon.home.root, KEY);
-  expect(await run('call', 'ListKeys')).toContain(KEY.id);
-  const before = await read();
+  const { seed, read } = usePolicies(daemon.home.root, KEY);
   await seed('First');
-  expect(await read()).toBe(before);
-  await seed('Second');
-  expect(await read()).toBe('Second');
+  expect(await read()).toBe('First');
 });
+
+/** Each field of a token, with another value, and whether that is refused. */
+const TOKEN_ROWS = {
+  label: ['other', false],
+  pin: ['other-pin', true],
+  soPin: ['other-so-pin', true],
+} as const;
+
+test(
+  "a token's edited PIN is refused, and one that its user changed stays",
+  MANY_STEPS,
+  async () => {
+    await using installation = await Installation.up(
+      '--hsms=1',
+      '--port=0',
+      '--pkcs11-profile=softhsm',
+    );
+    const token = { label: 'app', pin: 'first-pin', soPin: 'first-so-pin' };
+    const apply = (changes: object = {}) =>
+      installation.keyspan(...UP, '--seed', writeSeed(KEY, { tokens: [{ ...token, ...changes }] }));
+    const fields = Object.keys(TOKEN_ROWS).map((field) => `tokens.0.${field}`);
+    expect(
+      (await listSeedFields({ tokens: [token] })).filter((path) => path.includes('.')),
+    ).toEqual(fields);
+    expect(await apply()).toMatchObject({ code: 0 });
+    for (const [field, [value, isRefused]] of Object.entries(TOKEN_ROWS)) {
+      const { code, stderr } = await apply({ [field]: value });
+      const isNamed = stderr.includes(`The field ${field} cannot follow`);
+      expect([code !== 0, isNamed], stderr).toEqual([isRefused, isRefused]);
+    }
+    const change = ['token', 'change-pin', 'app', '--pin', token.pin, '--new-pin', 'other-pin'];
+    expect(await installation.keyspan(...change)).toMatchObject({ code: 0 });
+    expect(await apply()).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('another PIN'),
+    });
+    const followed = await apply({ pin: 'other-pin' });
+    expect(followed).toMatchObject({ code: 0, stderr: expect.not.stringContaining('Warning') });
+  },
+);
 
 test('a follower applies a changed policy, and knows its settings', { tags: 'etcd' }, async () => {
   await using machines = await Machines.open();
@@ -78,6 +145,15 @@ test('a follower applies a changed policy, and knows its settings', { tags: 'etc
   await run(...UP, ...options);
   await seed('Second');
   expect(await read()).toBe('Second');
+  // replacing all of these takes more writes than etcd allows in one commit
+  for (const prefix of ['old', 'new']) {
+    const grantee = 'arn:aws:iam::123456789012:root';
+    const names = Array.from({ length: 40 }, (_, at) => `${prefix}${at}`);
+    const grants = names.map((name) => ({ name, grantee, operations: ['Decrypt'] }));
+    await run(...UP, '--seed', writeSeed({ ...KEY, aliases: names, grants }));
+    const listed = await run('call', 'ListGrants', JSON.stringify({ KeyId: KEY.id }));
+    expect(listed.match(/(?<="Name": ")\w+/g)?.sort()).toEqual(names.sort());
+  }
 });
 
 test('a home that has the key of a mistyped secret still starts', async () => {

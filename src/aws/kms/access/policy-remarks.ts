@@ -1,6 +1,7 @@
 // What is wrong with a key policy that someone is still writing.
 import { parsePolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
-import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import { checkPrincipals } from '../../../auth/rules/named-principals.js';
+import { listPrincipals } from '../../../auth/policies/principal-ids.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
 import type { RuledRequest } from '../../../auth/enforcement.js';
 import type { Identities } from '../../../auth/policies/identities.js';

@@ -115,6 +115,23 @@ export function putAlias(
   };
 }
 
+/** The part of a commit that points an alias to another key. */
+export function retargetAlias(kms: KmsContext, alias: StoredAlias, key: StoredKey): CommitPart {
+  const { name, createdAt } = alias;
+  const updatedAt = simulatedSeconds(kms.clock);
+  const value = encodeAlias({ name, target: key.id, createdAt, updatedAt });
+  return {
+    compares: [{ key: alias.path, modRevision: alias.modRevision }],
+    writes: [{ op: 'put', key: alias.path, value }],
+  };
+}
+
+/** The part of a commit that deletes an alias, unless it has been changed in the meantime. */
+export const removeAlias = ({ path, modRevision }: StoredAlias): CommitPart => ({
+  compares: [{ key: path, modRevision }],
+  writes: [{ op: 'delete', key: path }],
+});
+
 /** The quota of aliases per key. */
 function aliasQuota({ records }: KmsContext, key: StoredKey, path: string): QuotaItem {
   const max = LIMITS.kms_aliases_per_key_max;
@@ -155,13 +172,7 @@ async function updateAlias(
   if (former && !isSameType(former, key)) {
     throw invalid(`Alias ${alias.arn} and key ${key.arn} must have the same type and usage.`);
   }
-  const { name, createdAt } = alias;
-  const updatedAt = simulatedSeconds(kms.clock);
-  const value = encodeAlias({ name, target: key.id, createdAt, updatedAt });
-  const part: CommitPart = {
-    compares: [{ key: alias.path, modRevision: alias.modRevision }],
-    writes: [{ op: 'put', key: alias.path, value }],
-  };
+  const part = retargetAlias(kms, alias, key);
   const change = (turn: CommitPart): Promise<void> =>
     kms.records.change(request.call, joinParts(part, keyUnchanged(key), turn));
   if (former?.id === key.id) await change({ compares: [], writes: [] });
@@ -176,10 +187,7 @@ async function deleteAlias(
   const alias = findAlias(kms, request);
   const key = kms.records.findAliasTarget(alias);
   authorizeAlias(kms, request, alias.arn, key ? [key] : []);
-  await kms.records.change(request.call, {
-    compares: [{ key: alias.path, modRevision: alias.modRevision }],
-    writes: [{ op: 'delete', key: alias.path }],
-  });
+  await kms.records.change(request.call, removeAlias(alias));
   return {};
 }
 

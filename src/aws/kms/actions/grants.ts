@@ -93,7 +93,6 @@ async function createGrant(
   if (known) return grantResponse(kms, known.path);
   const principalIds = bindPrincipals(kms.identities, names);
   const createdAt = simulatedSeconds(kms.clock);
-  const rewoundMs = kms.clock.rewound();
   const grant = {
     ...terms,
     id,
@@ -101,7 +100,7 @@ async function createGrant(
     issuer: caller.principal.root,
     principalIds,
     createdAt,
-    ...(kms.grantDelayMs > 0 && rewoundMs > 0 && { rewoundMs }),
+    ...rewindOfNewGrant(kms),
   };
   const [orphan] = namesakes;
   const addition = orphan ? addSuccessor(orphan, grant) : addGrant(key, grant);
@@ -112,8 +111,17 @@ async function createGrant(
   return grantResponse(kms, path);
 }
 
+/** A delayed grant records how far the clock has been moved back, to measure its delay. */
+export function rewindOfNewGrant({ clock, grantDelayMs }: KmsContext): { rewoundMs?: number } {
+  const rewoundMs = clock.rewound();
+  return grantDelayMs > 0 && rewoundMs > 0 ? { rewoundMs } : {};
+}
+
 /** Whether a grant is bound to a user or role that has been deleted since. */
-const isOrphaned = ({ identities }: KmsContext, { principalIds = [] }: StoredGrant): boolean =>
+export const isOrphaned = (
+  { identities }: KmsContext,
+  { principalIds = [] }: StoredGrant,
+): boolean =>
   principalIds.some(([arn]) => findOrphanedId(identities, principalIds, arn) !== undefined);
 
 /** @param path store path of the grant */
@@ -125,7 +133,7 @@ const grantResponse = (
   GrantToken: grantTokens.issue(path),
 });
 
-function findNamesakes(kms: KmsContext, key: StoredKey, terms: GrantTerms): StoredGrant[] {
+export function findNamesakes(kms: KmsContext, key: StoredKey, terms: GrantTerms): StoredGrant[] {
   const digest = digestGrantTerms(terms);
   return digest === undefined ? [] : kms.records.grants.listByDigest(key, digest);
 }

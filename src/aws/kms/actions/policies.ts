@@ -11,8 +11,12 @@ import {
   parseSeededPolicy,
   type PolicyDocument,
 } from '../../../auth/policies/policy-document.js';
-import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
-import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import {
+  bindPrincipals,
+  listPrincipals,
+  type PrincipalIds,
+} from '../../../auth/policies/principal-ids.js';
+import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
 import { requireDependent } from '../../../auth/rules/dependent-permissions.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
@@ -86,10 +90,7 @@ export function checkPolicy(
   request: PolicyRequest,
   options: NewPolicyOptions,
 ): PrincipalIds | undefined {
-  if (Buffer.byteLength(text) > LIMITS.kms_policy_max_bytes) {
-    const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
-    throw new KeyspanError('LimitExceededException', message);
-  }
+  requirePolicySize(text);
   const { key } = options;
   noteShownIds(kms.identities, request, key?.principalIds, text);
   const parse = options.isSeeded ? parseSeededPolicy : parsePolicy;
@@ -104,6 +105,13 @@ export function checkPolicy(
   const ids = bindPrincipals(kms.identities, names);
   if (!options.bypassLockoutCheck) checkLockout(kms, request, document, options);
   return ids;
+}
+
+/** @throws LimitExceededException */
+export function requirePolicySize(text: string): void {
+  if (Buffer.byteLength(text) <= LIMITS.kms_policy_max_bytes) return;
+  const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
+  throw new KeyspanError('LimitExceededException', message);
 }
 
 const LOCKOUT = 'The new key policy will not allow you to update the key policy in the future.';

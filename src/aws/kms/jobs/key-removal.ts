@@ -4,12 +4,11 @@ import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import { withoutReplica } from '../actions/deletion.js';
 import { changeKeyPart, duePath, deleteKeyPart, type DueKey } from '../records/due-keys.js';
-import type { RecordCache } from '../cache/record-cache.js';
+import { removeAlias } from '../actions/aliases.js';
 import { grantRemovals } from '../actions/grants.js';
 import {
   isReplica,
   materialScope,
-  type StoredAlias,
   type StoredKey,
   type StoredMaterial,
 } from '../records/records.js';
@@ -102,7 +101,7 @@ async function* removalParts(kms: KmsContext, key: StoredKey): AsyncGenerator<Co
     yield await materialRemoval(kms, key, material);
   }
   yield* grantRemovals(kms, key);
-  yield* aliasRemovals(kms.records, key);
+  yield* kms.records.findAliases(key).map(removeAlias);
 }
 
 async function materialRemoval(
@@ -113,12 +112,4 @@ async function materialRemoval(
   const path = KEYSPACE.kmsMaterial(key.account, materialScope(key), key.id, material.id);
   const gone: CommitPart = { compares: [], writes: [{ op: 'delete', key: path }] };
   return joinParts(await destroyHsmKey(kms, material), gone);
-}
-
-/** The revision check spares aliases that were moved to another key in the meantime. */
-function aliasRemovals(records: RecordCache, key: StoredKey): CommitPart[] {
-  return records.findAliases(key).map(({ path, modRevision }: StoredAlias) => ({
-    compares: [{ key: path, modRevision }],
-    writes: [{ op: 'delete', key: path }],
-  }));
 }

@@ -20,6 +20,7 @@ import {
 } from '../../../protocol/schema.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KEY_SPECS, KEY_USAGES, ORIGINS } from '../../../protocol/aws/kms-fields.js';
+import { seedMemorySchema } from '../../../protocol/seed-rule.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue, pickFields } from '../../../store/value.js';
@@ -31,7 +32,7 @@ import { decodeKeyStore, type StoredKeyStore } from './key-store-records.js';
  * KMS's stored records, with one schema for each kind, and their parsed versions in the cache. A
  * record is parsed once per change, which also precomputes values that requests need.
  */
-const KEY_VERSION = 7;
+const KEY_VERSION = 8;
 const MATERIAL_VERSION = 3;
 const ALIAS_VERSION = 1;
 
@@ -80,7 +81,9 @@ const keyFields = {
   createdAt: time,
   policy: content,
   principalIds: principalIdsSchema,
-  /** the digest of the policy that a seed last gave; absent if none has been noted */
+  /** what a seed last gave; absent if that is not known */
+  seeded: optional(seedMemorySchema),
+  /** only until a key of an older version gets `seeded`: the digest of its seed's policy */
   seedPolicy: optional(text({ max: 64 })),
   multiRegion: flag,
   /** for a multi-Region key: the region of the primary key */
@@ -322,6 +325,7 @@ export function decodeKey(entry: Entry): StoredKey {
     createdAt: key.createdAt,
     policy: key.policy,
     principalIds: key.principalIds,
+    seeded: key.seeded,
     seedPolicy: key.seedPolicy,
     multiRegion: key.multiRegion,
     primaryRegion: key.primaryRegion,

@@ -6,10 +6,14 @@ import type { Condition } from '../../../auth/policies/condition.js';
 import { parsePolicy, type PolicyDocument } from '../../../auth/policies/policy-document.js';
 import type { Statement } from '../../../auth/policies/statement.js';
 import { matchesPattern, readPattern } from '../../../auth/policies/wildcard.js';
-import { bindPrincipals, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
+import {
+  bindPrincipals,
+  listPrincipals,
+  type PrincipalIds,
+} from '../../../auth/policies/principal-ids.js';
 import type { Identities } from '../../../auth/policies/identities.js';
 import type { RuledRequest } from '../../../auth/enforcement.js';
-import { checkPrincipals, listPrincipals } from '../../../auth/rules/named-principals.js';
+import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import { checkConditions, checkResources } from '../../../auth/rules/partitions.js';
 import { S3Error } from '../errors.js';
 import { COMMON_KEYS, POLICY_ACTIONS, type PolicyAction } from './permissions.js';

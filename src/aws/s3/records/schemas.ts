@@ -15,6 +15,7 @@ import {
   type Infer,
   type Schema,
 } from '../../../protocol/schema.js';
+import { seedMemorySchema } from '../../../protocol/seed-rule.js';
 import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
 import { ALGORITHMS, CHECKSUM_TYPES } from '../formats/checksums.js';
 
@@ -56,12 +57,14 @@ const bucketFields = {
   isDeleting: optional(flag),
 };
 
-export const BUCKET_VERSION = 4;
+export const BUCKET_VERSION = 5;
 const currentBucket = object({
-  // version 3 lacks only `principalIds`, and version 2 also `hasAbac`
-  v: oneOf(2, 3, BUCKET_VERSION),
+  // version 4 lacks only `seeded`, version 3 also `principalIds`, and version 2 also `hasAbac`
+  v: oneOf(2, 3, 4, BUCKET_VERSION),
   ...bucketFields,
   principalIds: principalIdsSchema,
+  /** what a seed last gave; absent if that is not known */
+  seeded: optional(seedMemorySchema),
   /** whether `encryption` was chosen, even if it equals the default */
   isEncryptionSet: optional(flag),
   ownership: optional(oneOf(...OWNERSHIPS)),

@@ -21,7 +21,7 @@ test('a bucket of version 1 keeps its settings, and can get new ones', async () 
   const old = (await buckets.find('abc')) as Bucket;
   expect(old).toMatchObject(kept);
   await buckets.update(old, () => ({ cors: 'rules' }));
-  expect(await buckets.find('abc')).toMatchObject({ ...kept, v: 4, cors: 'rules' });
+  expect(await buckets.find('abc')).toMatchObject({ ...kept, v: 5, cors: 'rules' });
 });
 
 /** A bucket with one tag, in the format of 0.4.0. */

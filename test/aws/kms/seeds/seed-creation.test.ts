@@ -6,7 +6,7 @@ import {
   importedMaterialId,
   importedPairId,
 } from '../../../../src/core/cryptography/material-ids.js';
-import type { KeySeed } from '../../../../src/aws/kms/jobs/seeding.js';
+import type { KeySeed } from '../../../../src/aws/kms/seeds/key-seed.js';
 import {
   ACCOUNT,
   ALICE,
@@ -235,29 +235,21 @@ describe('a seeded multi-Region key', () => {
     await using at = await KmsFixture.open();
     await at.kms.seedKey({ ...primary, params: { MultiRegion: true } }, newCall());
     await at.call('ScheduleKeyDeletion', { KeyId: primary.id });
-    expect(await refusal(at, replica)).toMatch(/^KMSInvalidStateException: .* pending deletion\.$/);
+    expect(await at.kms.seedKey(replica, newCall())).toBe('present');
+    expect(await at.refused('DescribeKey', { KeyId: primary.id }, there)).toContain('NotFound');
   });
 });
 
 describe('an existing key', () => {
-  test('is not changed, apart from its policy', async () => {
-    await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed(), newCall());
-    const before = await at.call('DescribeKey', { KeyId: ID });
-    const params = { Description: 'another' };
-    const changed = makeSeed({ params, isEnabled: false, aliases: ['alias/new'] });
-    expect(await at.kms.seedKey(changed, newCall())).toBe('present');
-    expect(await at.call('DescribeKey', { KeyId: ID })).toEqual(before);
-    expect((await at.call('ListAliases', { KeyId: ID })).Aliases).toEqual([]);
-    expect(at.vault.keys.size).toBe(1);
-  });
-
   test('is refused if the seed has different material', async () => {
     await using at = await KmsFixture.open();
     await at.kms.seedKey(makeSeed(), newCall());
-    const expectedMessage = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
-    expect(await refusal(at, makeSeed({ materials: [OLD] }))).toBe(expectedMessage);
-    expect(await refusal(at, makeSeed({ materials: [OLD, NEW] }))).toBe(expectedMessage);
+    const reason = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
+    const blaming = (field: string): string =>
+      `${reason} The field ${field} cannot follow the seed.`;
+    expect(await refusal(at, makeSeed({ materials: [OLD] }))).toBe(blaming('material'));
+    expect(await refusal(at, makeSeed({ materials: [NEW, OLD] }))).toBe(blaming('material'));
+    expect(await refusal(at, makeSeed({ materials: [OLD, NEW] }))).toBe(blaming('materials'));
     expect(at.vault.keys.size).toBe(1);
   });
 
@@ -266,8 +258,9 @@ describe('an existing key', () => {
     async (place) => {
       await using at = await KmsFixture.open();
       await at.kms.seedKey(makeSeed(), newCall());
-      const expectedMessage = `KeyspanConfig: The key ${ID} exists in another account or region.`;
-      expect(await refusal(at, makeSeed(place))).toBe(expectedMessage);
+      const [field] = Object.keys(place);
+      const expectedMessage = `KeyspanConfig: The key ${ID} exists in another ${field}.`;
+      expect(await refusal(at, makeSeed(place))).toContain(expectedMessage);
     },
   );
 });

@@ -33,11 +33,10 @@ test.each([
   ['A B', 'B', 'updated'],
   ['A B A', 'A', 'updated'],
   ['- A', 'A', 'updated'],
-  ['A -', 'A', 'present'],
   ['A K A', 'K', 'present'],
   ['A K a', 'K', 'present'],
   ['A K -', 'K', 'present'],
-  ['A K - A', 'K', 'present'],
+  ['A K - A', 'A', 'updated'],
   ['A K B', 'B', 'updated'],
   ['A B K B', 'K', 'present'],
 ])('after the steps %s, the key has the policy %s', async (steps, expected, outcome) => {

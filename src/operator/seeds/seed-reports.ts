@@ -1,0 +1,47 @@
+// Tells the user what a seed has done to existing entries, and what it has left undone.
+import { line } from '../../core/text/printable-text.js';
+import { splitName, type SeedReport } from '../../protocol/seed-rule.js';
+
+const ENTRIES_SHOWN_MAX = 20;
+
+type Kind = Exclude<keyof SeedReport, 'entry'>;
+
+const WORDING: Readonly<Record<Kind, (entry: string, names: string) => string>> = {
+  changed: (entry, names) => line`The seed has changed ${entry}: ${names}`,
+  undecided: (entry, names) => line`Warning: ${entry} differs from the seed in: ${names}`,
+  kept: (entry, names) => line`Warning: ${entry} keeps what the seed does not list: ${names}`,
+  postponed: (entry, names) =>
+    line`Warning: ${entry} is pending deletion, and does not follow the seed in: ${names}`,
+};
+
+const UNDECIDED_ADVICE =
+  'This home has no record of what an earlier seed gave, so these differences remain. ' +
+  'To make them follow the seed, and remove what it does not list, add the line ' +
+  '"unrecorded: overwrite" to the seed and apply it again. To accept them, add "unrecorded: keep".';
+
+/** One line for each entry, which may have several reports. */
+function describe(reports: readonly SeedReport[], kind: Kind): string[] {
+  const lines = [...Map.groupBy(reports, ({ entry }) => entry)].flatMap(([entry, ofEntry]) => {
+    const names = new Set(ofEntry.flatMap((report) => report[kind] ?? []));
+    return names.size > 0 ? WORDING[kind](entry, [...names].join(', ')) : [];
+  });
+  const more = lines.splice(ENTRIES_SHOWN_MAX).length;
+  return more > 0 ? [...lines, `That also applies to ${more} more entries.`] : lines;
+}
+
+const ROOT_KEYS_ADVICE =
+  'To withdraw the access keys of a root, give its account "accessKeys: []".';
+
+export function describeChanges(reports: readonly SeedReport[]): string[] {
+  const keptNames = reports.flatMap(({ kept = [] }) => kept);
+  const hasRootKeys = keptNames.some((name) => splitName(name).field === 'accessKeys');
+  const advice = hasRootKeys ? [ROOT_KEYS_ADVICE] : [];
+  return [...describe(reports, 'changed'), ...describe(reports, 'kept'), ...advice];
+}
+
+/** The warnings that a part of the file is not in effect. */
+export function warnOfDifferences(reports: readonly SeedReport[]): string[] {
+  const undecided = describe(reports, 'undecided');
+  const advice = undecided.length > 0 ? [UNDECIDED_ADVICE] : [];
+  return [...describe(reports, 'postponed'), ...undecided, ...advice];
+}

@@ -1,0 +1,181 @@
+// How a home follows its seed (src/operator/seeds/DESIGN.md). Everything here is pure.
+import { createHash } from 'node:crypto';
+import { KeyspanError } from '../core/errors.js';
+import { parseInputJson } from '../core/text/input-json.js';
+import { list, object, text, tuple, type Infer } from './schema.js';
+
+/**
+ * The values of one entry, by name. A name is a field of the seed, such as `policy`, or one element
+ * of a field, such as `tags.team`. A field that has its default value is absent.
+ */
+export type SeedValues = ReadonlyMap<string, string>;
+
+const NAMES_MAX = 4_096;
+const word = text({ min: 0, max: 4_096 });
+
+/** It is stored in the entry's own record, so names and digests must never change. */
+export const seedMemorySchema = object({
+  /** what a seed last gave, sorted by name */
+  given: list(tuple(word, word), { max: NAMES_MAX }),
+  /** the names that have differed from the file ever since the first record was made, sorted */
+  undecided: list(word, { max: NAMES_MAX }),
+});
+export type SeedMemory = Infer<typeof seedMemorySchema>;
+
+/** The memory of an entry to which no seed has given anything. */
+export const NEVER_SEEDED: SeedMemory = { given: [], undecided: [] };
+
+/** What a seed's field `unrecorded` can decide about the undecided values. */
+export const UNRECORDED_CHOICES = ['overwrite', 'keep'] as const;
+export type UnrecordedChoice = (typeof UNRECORDED_CHOICES)[number];
+
+export interface SeedChange {
+  readonly name: string;
+  readonly field: string;
+  /** empty unless the field is a collection */
+  readonly element: string;
+  readonly step: 'set' | 'withdraw';
+}
+
+/** What a seed has to tell about one existing entry. Each list has names of values. */
+export interface SeedReport {
+  /** for example `user/alice` */
+  readonly entry: string;
+  readonly changed?: readonly string[];
+  readonly undecided?: readonly string[];
+  /** gone from the file, but a seed cannot withdraw them */
+  readonly kept?: readonly string[];
+  /** changed in the file, but the key is pending deletion */
+  readonly postponed?: readonly string[];
+}
+
+type Versions<T> = Readonly<Record<'last' | 'wanted' | 'current', T>>;
+
+/** The rule for one value: what a seed last gave, what the file has, and what the home has. */
+export function chooseStep({
+  last,
+  wanted,
+  current,
+}: Versions<string | undefined>): SeedChange['step'] | undefined {
+  if (wanted === last || wanted === current) return undefined;
+  if (wanted !== undefined) return 'set';
+  return current === last ? 'withdraw' : undefined;
+}
+
+export interface Comparison {
+  readonly memory: SeedMemory;
+  readonly wanted: SeedValues;
+  readonly current: SeedValues;
+  readonly unrecorded: UnrecordedChoice | undefined;
+}
+
+export interface Following {
+  /** the withdrawals come first */
+  readonly changes: readonly SeedChange[];
+  readonly undecided: readonly string[];
+}
+
+/** Applies the rule to each value of an entry. */
+export function followSeed({ memory, wanted, current, unrecorded }: Comparison): Following {
+  const given = new Map(memory.given);
+  const changes: SeedChange[] = [];
+  const undecided: string[] = [];
+  for (const name of new Set([...wanted.keys(), ...given.keys(), ...memory.undecided])) {
+    const values = { last: given.get(name), wanted: wanted.get(name), current: current.get(name) };
+    const isOpen = memory.undecided.includes(name) && values.wanted !== values.current;
+    const isOverwritten = isOpen && unrecorded === 'overwrite';
+    const step = chooseStep(isOverwritten ? { ...values, last: values.current } : values);
+    if (step) changes.push({ name, ...splitName(name), step });
+    else if (isOpen && unrecorded === undefined) undecided.push(name);
+  }
+  const { withdraw = [], set = [] } = Object.groupBy(changes, ({ step }) => step);
+  return { changes: [...withdraw, ...set], undecided };
+}
+
+export function splitName(name: string): Pick<SeedChange, 'field' | 'element'> {
+  const [field = '', ...rest] = name.split('.');
+  return { field, element: rest.join('.') };
+}
+
+/**
+ * The memory to commit together with the changes.
+ * @param deferred the changes that are left for a later commit
+ */
+export function rememberFollowed(
+  { memory, wanted }: Pick<Comparison, 'memory' | 'wanted'>,
+  { undecided }: Pick<Following, 'undecided'>,
+  deferred: readonly SeedChange[] = [],
+): SeedMemory {
+  const isDeferred = (name: string): boolean => deferred.some((change) => change.name === name);
+  const given = [
+    ...[...wanted].filter(([name]) => !isDeferred(name)),
+    ...memory.given.filter(([name]) => isDeferred(name)),
+  ];
+  return toMemory(given, [...undecided, ...memory.undecided.filter(isDeferred)]);
+}
+
+/** The first memory of an entry that exists already. Nobody can tell who caused a difference. */
+export function rememberUnrecorded(wanted: SeedValues, current: SeedValues): SeedMemory {
+  const names = [...new Set([...wanted.keys(), ...current.keys()])];
+  return toMemory(
+    wanted,
+    names.filter((name) => wanted.get(name) !== current.get(name)),
+  );
+}
+
+/** Replaces what a seed is known to have given for one name. */
+export function rememberValue(
+  { given, undecided }: SeedMemory,
+  name: string,
+  value: string | undefined,
+): SeedMemory {
+  return toMemory(
+    toValues([...given.filter(([other]) => other !== name), [name, value]]),
+    undecided.filter((other) => other !== name),
+  );
+}
+
+export const toMemory = (
+  given: Iterable<[string, string]>,
+  undecided: readonly string[] = [],
+): SeedMemory => ({ given: [...given].sort(byName), undecided: undecided.toSorted() });
+
+const byName = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
+
+export type NamedValue = readonly [name: string, value: string | undefined];
+
+export const toValues = (pairs: readonly NamedValue[]): SeedValues =>
+  new Map(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined));
+
+/** The value of a flag that is set, or of an element that has nothing but its name. */
+export const PRESENT = '';
+export const presentIf = (isPresent: boolean): string | undefined =>
+  isPresent ? PRESENT : undefined;
+
+type Tags = readonly { readonly key: string; readonly value: string }[];
+
+export const listTagValues = (tags: Tags): NamedValue[] =>
+  tags.map(({ key, value }) => [`tags.${key}`, value]);
+
+/** Gives one tag the value that the file has, or removes it. */
+export const changeTag = (tags: Tags, key: string, wanted: Tags): Tags => [
+  ...tags.filter((tag) => tag.key !== key),
+  ...wanted.filter((tag) => tag.key === key),
+];
+
+/** For a long value. It does not protect a secret, which could be guessed. */
+export const digestValue = (value: string): string =>
+  createHash('sha256').update(value).digest('hex');
+
+/** The layout of the JSON and the order of its fields make no difference. */
+export const digestPolicy = (policy: string): string =>
+  digestValue(JSON.stringify(parseInputJson(policy), sortFields));
+
+function sortFields(_name: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).toSorted(byName));
+}
+
+/** The error for a field whose change cannot take effect. */
+export const cannotFollow = (field: string, reason: string): KeyspanError =>
+  new KeyspanError('KeyspanConfig', `${reason} The field ${field} cannot follow the seed.`);

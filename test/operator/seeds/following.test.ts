@@ -1,0 +1,300 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, test } from 'vitest';
+import { newTestAccountKeyId } from '../../../src/core/ids.js';
+import { decodeCborItem } from '../../../src/core/cbor/decode.js';
+import { encodeValue } from '../../../src/store/value.js';
+import { iamPrincipal, trusting } from '../../support/aws/principals-fixture.js';
+import { SeededHome } from '../../support/aws/seeded-home.js';
+import { ACCOUNT, allow, makePolicy } from '../../support/kms/kms-fixture.js';
+import { refused } from '../../support/refusal.js';
+
+const KeyId = '00000000-0000-4000-8000-000000000001';
+const OTHER_ID = '00000000-0000-4000-8000-000000000002';
+const BOB = iamPrincipal('user/bob');
+const GRANT = { grantee: BOB.arn, operations: ['Decrypt'] };
+const ACCESS_KEY = { id: 'AKIDALICE', secret: 'guessable' };
+
+const withKey = (fields: object = {}) => ({ keys: [{ id: KeyId, ...fields }] });
+const inAccount = (fields: object) => ({ accounts: { [ACCOUNT]: fields } });
+const withAlice = (...accessKeys: object[]) =>
+  inAccount({ users: [{ name: 'alice', accessKeys }] });
+
+const describeKey = async ({ kms }: SeededHome, id = KeyId) =>
+  (await kms.call('DescribeKey', { KeyId: id })).KeyMetadata;
+const listGrants = async ({ kms }: SeededHome) => (await kms.call('ListGrants', { KeyId })).Grants;
+
+describe('an alias', () => {
+  const withAliases = (first: string[], second: string[]) => ({
+    keys: [
+      { id: KeyId, aliases: first },
+      { id: OTHER_ID, aliases: second },
+    ],
+  });
+
+  test('moves to a new key, is swapped, and moves back', async () => {
+    await using home = await SeededHome.open(withKey({ aliases: ['a', 'b'] }));
+    const findTargets = () =>
+      Promise.all(
+        ['alias/a', 'alias/b'].map(async (name) => (await describeKey(home, name)).KeyId),
+      );
+    await home.apply(withAliases(['a'], ['b']));
+    expect(await findTargets()).toEqual([KeyId, OTHER_ID]);
+    await home.apply(withAliases(['b'], ['a']));
+    expect(await findTargets()).toEqual([OTHER_ID, KeyId]);
+    await home.apply(withAliases(['a', 'b'], []));
+    expect(await findTargets()).toEqual([KeyId, KeyId]);
+    const actions = (await home.kms.auditLines()).map(({ eventName }) => eventName);
+    expect(actions).not.toContain('DeleteAlias');
+  });
+
+  test('stays where the user has moved it', async () => {
+    await using home = await SeededHome.open(withAliases(['a'], []));
+    await home.kms.call('UpdateAlias', { AliasName: 'alias/a', TargetKeyId: OTHER_ID });
+    for (const seed of [withAliases(['a'], []), withAliases([], [])]) await home.apply(seed);
+    expect((await describeKey(home, 'alias/a')).KeyId).toBe(OTHER_ID);
+  });
+
+  test('is not taken from a key that the seed does not list', async () => {
+    await using home = await SeededHome.open(withAliases([], ['a']));
+    await expect(home.apply(withKey({ aliases: ['a'] }))).rejects.toThrow('The field aliases');
+  });
+});
+
+describe('a key', () => {
+  test('that is pending deletion follows only once that is cancelled', async () => {
+    await using home = await SeededHome.open(withKey({ enabled: false }));
+    await home.kms.call('ScheduleKeyDeletion', { KeyId });
+    expect(await home.apply(withKey({ description: 'new' }))).toContain('is pending deletion');
+    expect(await describeKey(home)).toMatchObject({ KeyState: 'PendingDeletion', Description: '' });
+    await home.kms.call('CancelKeyDeletion', { KeyId });
+    await home.apply(withKey({ description: 'new' }));
+    expect(await describeKey(home)).toMatchObject({ KeyState: 'Enabled', Description: 'new' });
+  });
+
+  test('cannot go back to an earlier material', async () => {
+    const [older, newer] = ['ab', 'cd'].map((byte) => byte.repeat(32));
+    await using home = await SeededHome.open(withKey({ materials: [older], material: newer }));
+    await expect(home.apply(withKey({ material: older }))).rejects.toThrow('The field material');
+  });
+
+  test('keeps a revoked grant revoked, and an equal one of the user', async () => {
+    const seed = withKey({ grants: [GRANT] });
+    await using home = await SeededHome.open(seed);
+    const [seeded] = await listGrants(home);
+    await home.kms.call('RevokeGrant', { KeyId, GrantId: seeded?.GrantId });
+    await home.apply(seed);
+    expect(await listGrants(home)).toEqual([]);
+    const own = { KeyId, Name: 'own', GranteePrincipal: BOB.arn, Operations: ['Decrypt'] };
+    const { GrantId } = await home.kms.call('CreateGrant', own);
+    await home.apply(withKey({ grants: [{ ...GRANT, name: 'own' }] }));
+    await home.apply(withKey());
+    expect(await listGrants(home)).toMatchObject([{ GrantId }]);
+  });
+
+  test('is audited with the actions that would have made its changes', async () => {
+    const first = { tags: { a: '' }, aliases: ['a'], grants: [GRANT], rotation: 90 };
+    const grants = [{ ...GRANT, encryptionContextEquals: { to: 'carol' } }];
+    const second = { description: 'new', enabled: false, tags: { b: '' }, aliases: ['b'], grants };
+    await using home = await SeededHome.open(withKey(first), withKey(second));
+    const lines = await home.kms.auditLines();
+    expect(lines.map(({ eventName }) => eventName).join(' ')).toBe(
+      'CreateKey DeleteAlias RevokeGrant DisableKeyRotation UntagResource ' +
+        'UpdateKeyDescription DisableKey TagResource CreateAlias CreateGrant',
+    );
+    expect(lines.at(-1)).toMatchObject({
+      requestParameters: { constraints: { encryptionContextEquals: { to: 'carol' } } },
+    });
+  });
+
+  test('from a seed of local-kms follows too', async () => {
+    const toSeed = (Description: string, NextKeyRotation: string) => ({
+      Keys: [{ Metadata: { KeyId, Description }, BackingKeys: ['ab'.repeat(32)], NextKeyRotation }],
+      unrecorded: 'keep',
+    });
+    await using home = await SeededHome.open(toSeed('a', '2040-01-01'), toSeed('b', '2041-01-01'));
+    expect((await describeKey(home)).Description).toBe('b');
+    const { NextRotationDate } = await home.kms.call('GetKeyRotationStatus', { KeyId });
+    expect(NextRotationDate).toBe(Date.UTC(2041, 0) / 1_000);
+  });
+});
+
+describe('an access key', () => {
+  const named = { UserName: 'alice', AccessKeyId: ACCESS_KEY.id };
+
+  test('with a short id is revoked through IAM, until the file gives it a new secret', async () => {
+    await using home = await SeededHome.open(withAlice(ACCESS_KEY));
+    await home.iam.call('UpdateAccessKey', { ...named, Status: 'Inactive' });
+    await home.apply(withAlice(ACCESS_KEY));
+    expect(home.iam.keys.stored(ACCESS_KEY.id)?.value.active).toBe(false);
+    await home.iam.call('DeleteAccessKey', named);
+    await home.apply(withAlice(ACCESS_KEY));
+    expect(home.iam.keys.stored(ACCESS_KEY.id)).toBeUndefined();
+    await home.apply(withAlice({ ...ACCESS_KEY, secret: 'new' }));
+    expect(home.iam.keys.find(ACCESS_KEY.id)).toBeDefined();
+  });
+
+  test("is given again to a deleted user's namesake", async () => {
+    await using home = await SeededHome.open(withAlice(ACCESS_KEY));
+    await home.iam.call('DeleteAccessKey', named);
+    await home.iam.call('DeleteUser', { UserName: 'alice' });
+    await home.iam.call('CreateUser', { UserName: 'alice' });
+    await home.iam.call('CreateAccessKey', { UserName: 'alice' });
+    expect(await home.apply(withAlice(ACCESS_KEY))).not.toContain('Warning');
+    expect(home.iam.directory.user(ACCOUNT, 'alice')?.accessKeys).toHaveLength(2);
+  });
+
+  test('moves to a user who comes earlier in the file', async () => {
+    const users = [{ name: 'bob', accessKeys: [ACCESS_KEY] }, { name: 'alice' }];
+    await using home = await SeededHome.open(withAlice(ACCESS_KEY), inAccount({ users }));
+    expect(home.iam.keys.find(ACCESS_KEY.id)?.principal.arn).toBe(BOB.arn);
+  });
+
+  test("of a test's account, or of the installation, is not withdrawn", async () => {
+    const id = newTestAccountKeyId();
+    const seeds = [[{ id, secret: 's' }], []].map((accessKeys) => inAccount({ accessKeys }));
+    await using home = await SeededHome.open(...seeds);
+    expect(home.iam.keys.listIds(iamPrincipal('root').arn)).toEqual([id, 'test']);
+  });
+
+  test("is not withdrawn if it is the last one of the installation's root", async () => {
+    await using home = await SeededHome.open(
+      inAccount({ accessKeys: [{ id: 'test', secret: 's' }] }),
+    );
+    await expect(home.apply(inAccount({ accessKeys: [] }))).rejects.toThrow(
+      refused('KeyspanConfig'),
+    );
+  });
+
+  test('is remembered differently in each home, so that its secret cannot be guessed', async () => {
+    await using first = await SeededHome.open(withAlice(ACCESS_KEY));
+    await using second = await SeededHome.open(withAlice(ACCESS_KEY));
+    const [a, b] = [first, second].map(({ iam }) => iam.directory.user(ACCOUNT, 'alice')?.seeded);
+    expect(a).not.toEqual(b);
+  });
+
+  test("beyond AWS's two is accepted with a warning", async () => {
+    await using home = await SeededHome.open();
+    const three = ['AAA', 'BBB', 'CCC'].map((id) => ({ id, secret: 's' }));
+    expect(await home.apply(withAlice(...three))).toContain('only 2 access keys, unlike alice');
+  });
+});
+
+describe('a home without a record of an earlier seed', () => {
+  const policy = makePolicy({ ...allow(BOB.arn, 's3:*'), Resource: 'arn:aws:s3:::letters' });
+  const EARLIER = {
+    ...inAccount({
+      accessKeys: [{ id: 'AKIDROOT', secret: 's' }],
+      users: [{ name: 'alice', accessKeys: [ACCESS_KEY] }],
+    }),
+    ...withKey({ grants: [GRANT], tags: { same: '' } }),
+    buckets: [{ name: 'letters' }],
+  };
+  const EDITED = {
+    ...inAccount({ accessKeys: [], users: [{ name: 'alice' }] }),
+    ...withKey({ enabled: false, tags: { same: '' } }),
+    buckets: [{ name: 'letters', policy }],
+  };
+
+  /** Rewrites the records in the versions that have no memory. */
+  async function openOld(seed: object, keyFields: object = {}): Promise<SeededHome> {
+    const home = await SeededHome.open(seed);
+    const { store } = home.iam;
+    const versions = { 'kms/key/': 6, 'iam/user/': 1, 's3/bucket/': 4 };
+    for (const [prefix, version] of Object.entries(versions)) {
+      for (const { key, value } of (await store.range(prefix)).entries) {
+        const {
+          v: _v,
+          seeded: _seeded,
+          ...fields
+        } = decodeCborItem(value) as Record<string, unknown>;
+        const old = encodeValue(version, { ...fields, ...(version === 6 && keyFields) });
+        await store.commit({ compares: [], writes: [{ op: 'put', key, value: old }] });
+      }
+    }
+    await store.commit({
+      compares: [],
+      writes: [{ op: 'delete', key: `iam/root-seed/${ACCOUNT}` }],
+    });
+    return home;
+  }
+
+  test('withdraws nothing, and names the differences until it is told to follow', async () => {
+    await using home = await openOld(EARLIER);
+    const before = await home.describe();
+    const told = await home.apply(EDITED);
+    for (const name of ['AKIDROOT', 'AKIDALICE', 'enabled', 'grants', 'in: policy']) {
+      expect(told).toContain(name);
+    }
+    expect(await home.apply(EDITED)).toBe(told);
+    expect(await home.describe()).toEqual(before);
+    expect(told).toContain('"unrecorded: overwrite"');
+    await home.apply({ ...EDITED, unrecorded: 'overwrite' });
+    await using fresh = await SeededHome.open(EDITED);
+    expect(await home.describe()).toEqual(await fresh.describe());
+    expect(await home.apply(EDITED)).toBe('');
+  });
+
+  test('can accept the differences', async () => {
+    await using home = await openOld(EARLIER);
+    const before = await home.describe();
+    await home.apply(EDITED);
+    await home.apply({ ...EDITED, unrecorded: 'keep' });
+    expect(await home.apply({ ...EDITED, unrecorded: 'overwrite' })).toBe('');
+    expect(await home.describe()).toEqual(before);
+  });
+
+  test('is quiet if it matches the file, and follows the next edit', async () => {
+    await using home = await openOld(EARLIER);
+    expect(await home.apply(EARLIER)).toBe('');
+    await home.apply(EDITED);
+    await using fresh = await SeededHome.open(EDITED);
+    expect(await home.describe()).toEqual(await fresh.describe());
+  });
+
+  test("knows a key's last policy from a record of version 6", async () => {
+    const statement = { Action: 'kms:*', Effect: 'Allow', Principal: '*', Resource: '*' };
+    const toText = (Sid: string): string => JSON.stringify({ Statement: [{ ...statement, Sid }] });
+    const seedPolicy = createHash('sha256').update(toText('First')).digest('hex');
+    await using home = await openOld(withKey({ policy: toText('Own') }), { seedPolicy });
+    expect(await home.apply(withKey({ policy: toText('First') }))).toBe('');
+    expect(await home.apply(withKey({ policy: toText('Second') }))).toMatch(/changed .*: policy$/);
+  });
+});
+
+describe('a seeded policy is bound to its principals', () => {
+  const SECOND = iamPrincipal('role/second').arn;
+  const roles = [{ name: 'first', trust: trusting([BOB.arn, SECOND]) }, { name: 'second' }];
+  const policy = makePolicy({ ...allow(BOB.arn, 's3:*'), Resource: 'arn:aws:s3:::letters' });
+  const SEED = {
+    ...inAccount({ roles, users: [{ name: 'bob' }] }),
+    buckets: [{ name: 'letters', policy }],
+  };
+  const ASSUME = { RoleArn: iamPrincipal('role/first').arn, RoleSessionName: 'bob' };
+  const assume = ({ iam }: SeededHome) => iam.call('AssumeRole', ASSUME, BOB);
+
+  test('wherever they are in the file', async () => {
+    await using home = await SeededHome.open(SEED);
+    const { directory } = home.iam;
+    const bob = [BOB.arn, directory.user(ACCOUNT, 'bob')?.id];
+    const second = [SECOND, directory.role(ACCOUNT, 'second')?.id];
+    expect(new Set(directory.role(ACCOUNT, 'first')?.principalIds)).toEqual(new Set([bob, second]));
+    expect((await home.buckets.find('letters'))?.principalIds).toEqual([bob]);
+    await expect(assume(home)).resolves.toHaveProperty('Credentials');
+  });
+
+  test('so a namesake is trusted only once the seed is applied while it exists', async () => {
+    await using home = await SeededHome.open(SEED);
+    await home.iam.call('DeleteUser', { UserName: 'bob' });
+    await home.apply(inAccount({ roles }));
+    await home.iam.call('CreateUser', { UserName: 'bob' });
+    await expect(assume(home)).rejects.toThrow('not authorized');
+    await home.apply(SEED);
+    await expect(assume(home)).resolves.toHaveProperty('Credentials');
+  });
+
+  test('and trusts one that is created later by its name', async () => {
+    await using home = await SeededHome.open(inAccount({ roles }));
+    await home.iam.call('CreateUser', { UserName: 'bob' });
+    await expect(assume(home)).resolves.toHaveProperty('Credentials');
+  });
+});
