@@ -163,7 +163,7 @@ func (k *Keyspan) NewToken() (token Token) {
 	return token
 }
 
-// Seed adds what is missing of a seed, given as a path or as a value that marshals to its JSON.
+// Seed applies a seed, given as a path or as a value that marshals to its JSON.
 func (k *Keyspan) Seed(seed any) {
 	k.t.Helper()
 	if path, ok := seed.(string); ok {

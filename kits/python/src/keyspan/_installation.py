@@ -189,7 +189,7 @@ class Keyspan:
         return _read_token(self._call("token"))
 
     def seed(self, seed: str | os.PathLike[str] | Mapping[str, Any]) -> None:
-        """Adds what is missing of a seed, given as a path or as its content."""
+        """Applies a seed, given as a path or as its content."""
         self._call("seed", seed=dict(seed) if isinstance(seed, Mapping) else os.path.abspath(seed))
 
     def snapshot(self) -> str:

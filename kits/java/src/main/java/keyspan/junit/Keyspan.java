@@ -150,12 +150,12 @@ public final class Keyspan implements AutoCloseable {
     return toToken(call("token", Map.of("ownModule", true)));
   }
 
-  /** Adds what is missing of a seed file. */
+  /** Applies a seed file. */
   public void seed(Path file) {
     call("seed", Map.of("seed", file.toAbsolutePath()));
   }
 
-  /** Adds what is missing of a seed, given as maps and lists. */
+  /** Applies a seed, given as maps and lists. */
   public void seed(Map<String, ?> content) {
     call("seed", Map.of("seed", content));
   }
