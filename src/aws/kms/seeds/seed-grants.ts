@@ -38,7 +38,7 @@ export const firstGrantId = (key: GrantKey, at: number): GrantId =>
 const RANDOM_BYTES = 16;
 
 const laterGrantPrefix = (key: GrantKey): string =>
-  digestValue(`keyspan later grant v1\0${key.id}`).slice(2 * RANDOM_BYTES);
+  digestValue(`keyspan later-grant v1\0${key.id}`).slice(2 * RANDOM_BYTES);
 
 /** The id of a grant that a seed adds later. It ends at random, so that no id is used twice. */
 export const laterGrantId = (key: GrantKey): GrantId =>
