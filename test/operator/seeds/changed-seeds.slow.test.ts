@@ -1,11 +1,11 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
 import { Installation } from '../../support/daemon/installation.js';
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { Machines } from '../../support/machines/machines.js';
-import { listSeedFields } from '../../support/aws/seeded-home.js';
+import { editSeed, listSeedFields } from '../../support/aws/seeded-home.js';
 import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
@@ -89,6 +89,28 @@ test("a key of 0.16.0 still follows its seed's policy", async () => {
   const { seed, read } = usePolicies(daemon.home.root, KEY);
   await seed('First');
   expect(await read()).toBe('First');
+});
+
+test('a stored home remembers what its seed gave', MANY_STEPS, async () => {
+  const folder = join(import.meta.dirname, '../../vectors/home-seeded');
+  await using daemon = unpackHome(join(folder, 'home.tar.gz'));
+  await daemon.up({ port: 0, pkcs11Profile: 'softhsm' });
+  const seed = JSON.parse(readFileSync(join(folder, 'seed.json'), 'utf8'));
+  const apply = async (changed: object): Promise<string> => {
+    const path = writeSeed(KEY, changed);
+    return (await keyspan([...UP, '--seed', path], { home: daemon.home.root })).stderr;
+  };
+  expect(await apply(seed)).not.toMatch(/Warning|has changed/);
+  expect(await apply(editSeed(seed, 'tokens.0.pin', 'other'))).toContain('pin cannot follow');
+  const told = await apply({
+    accounts: { '123456789012': { accessKeys: [], users: [{ name: 'alice' }] } },
+    buckets: [{ name: 'letters' }],
+  });
+  expect(told).not.toContain('Warning');
+  expect(told.match(/(?<=[:,] )[a-zA-Z]+(?=[.,\n])/g)?.sort()).toEqual([
+    ...['accessKeys', 'accessKeys', 'aliases', 'description', 'enabled'],
+    ...['grants', 'grants', 'tags', 'versioning'],
+  ]);
 });
 
 /** Each field of a token, with another value, and whether that is refused. */
