@@ -40,8 +40,10 @@ result.
 ## What a call promises
 
 - A function refuses what it cannot honour, with \`KeyspanUsage\`: an unknown option, an unknown
-  field of a KMS request, or text for a binary parameter. You may pass a key's metadata on as a
-  request, and a data key to \`decrypt\`. Only \`client.call\` takes AWS's JSON, with base64.
+  field of a KMS request, text for a binary parameter, or a value that cannot be sent, such as a
+  promise. Only \`client.call\` takes AWS's JSON, with base64.
+- A request or its options may be an instance of a class, at any depth. Its inherited properties
+  and its getters count as fields, and each is read once.
 - An encryption context is a plain object or a \`Map\`, and its values are strings.
 - A change takes effect at most once. If its answer was lost, and the first attempt may have caused
   the repetition's refusal, the call fails with \`KeyspanOutcomeUnknown\`. That can happen with
@@ -61,6 +63,37 @@ result.
 
 If the client is refused, for example because its certificate was revoked, its subscriptions get no
 events until it is accepted again. The process emits the warning \`KeyspanSubscriptionRefused\`.
+
+## Passing a response on
+
+A method of \`client.kms\` accepts a whole response if it uses a part of it, as in
+\`decrypt(dataKey)\`, \`revokeGrant(grant)\` or \`verify({ ...signed, Message })\`. That includes a
+key's metadata, an entry of a list, and a response of AWS's SDK. The method drops the fields that it
+does not take, but refuses one that it knows under another name:
+
+| the response's field | is refused by | which takes |
+|---|---|---|
+| \`KeyId\` | \`reEncrypt\` | \`SourceKeyId\` |
+| \`KeyId\` | \`createAlias\`, \`updateAlias\` | \`TargetKeyId\` |
+| \`TargetKeyId\` | the methods that take a key | \`KeyId\` |
+| \`EncryptionAlgorithm\` | \`reEncrypt\` | \`SourceEncryptionAlgorithm\` |
+| \`DestinationEncryptionAlgorithm\` | \`decrypt\`, \`encrypt\` | \`EncryptionAlgorithm\` |
+| a grant's \`Constraints\` | the methods that take a context | \`EncryptionContext\` |
+| \`CustomKeyStoreName\` | \`updateCustomKeyStore\` | \`NewCustomKeyStoreName\` |
+| \`NextMarker\` | the methods that list | \`Marker\` |
+
+Rename the field, or give the parameter the same value. The algorithm \`SYMMETRIC_DEFAULT\` needs
+neither.
+
+## When readiness changes
+
+| event | \`client.readiness\` |
+|---|---|
+| the last HSM is killed, or the daemon exits | \`unreachable\`, when the connection closes |
+| the daemon or the network hangs | \`unreachable\`, after \`silenceMs\` |
+| no HSM is active, but one is starting, as after a crash | ready: its ENI makes calls wait |
+| the credentials are revoked, or expire | \`refused\`, at the next call or within 15 s |
+| a policy denies an action, or a key is disabled | ready |
 
 ## How awsConfig differs from HTTP
 

@@ -51,15 +51,15 @@ const HSM_PORTS: ReadonlySet<string> = new Set(['', '2223', '2224', '2225']);
 export async function findCluster(
   options: LookupOptions & { readonly address?: string | undefined },
 ): Promise<FoundCluster | undefined> {
-  requireKnownOptions('findCluster', options, LOOKUP_OPTIONS);
-  const { address, clusterId } = options;
-  const sources = { ...options, awsEndpoint: options.awsEndpoint ?? options.tunnel };
+  const given = requireKnownOptions('findCluster', options, LOOKUP_OPTIONS);
+  const { address, clusterId, tunnel } = given;
+  const sources = { ...given, awsEndpoint: given.awsEndpoint ?? tunnel };
   const known = await readAddresses(sources, (all) => select(all, address, clusterId).length > 0);
   const hsm = known && requireOneCluster(select(known, address, clusterId), '--cluster-id');
   if (!known || !hsm) return undefined;
   const { cluster: id, region } = hsm;
   const others = select(known, undefined, id).filter((one) => one !== hsm);
-  const endpoints = options.tunnel
+  const endpoints = tunnel
     ? [formatClusterUrl({ id, region })]
     : [hsm, ...others].map((one) => `wss://${locate(one, known)}/v1/${region}`);
   const addresses = [...new Set([hsm, ...others].map(({ eniIp }) => eniIp))];

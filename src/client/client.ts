@@ -8,16 +8,12 @@ import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
 import { listServerUrls, requireOneRegion } from './aws-sdk/destination.js';
-import { requireKnownOptions, requireObject } from './calls/arguments.js';
+import { requireKnownOptions } from './calls/arguments.js';
 import { toCallerError } from './calls/call-errors.js';
 import { detachBlobs } from './calls/own-memory.js';
 import { rememberRefusal } from './calls/refused-call.js';
-import {
-  createRequest,
-  isInsideArguments,
-  type Invocation,
-  type RequestDefaults,
-} from './calls/new-request.js';
+import { createRequest, type Invocation, type RequestDefaults } from './calls/new-request.js';
+import { readCallParams } from './calls/request-fields.js';
 import { joinSignals } from './calls/signals.js';
 import { doubtRefusal, isAmbiguous } from './calls/unknown-outcome.js';
 import type { ConnectionEvents, EventData } from './events.js';
@@ -30,7 +26,7 @@ import { callDataPlane, type SessionOptions } from './hsm-login.js';
 import { kmsActions, type KmsActions } from './kms-actions.js';
 import { knownEndpoints } from './connection/known-endpoints.js';
 import {
-  CALL_OPTIONS,
+  readCallOptions,
   timeoutError,
   canRetry,
   Requests,
@@ -40,6 +36,7 @@ import {
   type SdkAnswer,
   type Settlement,
 } from './requests.js';
+import type { Readiness } from './readiness.js';
 import { findRenewedCertificate } from './remote/renewed-certificate.js';
 import { areCredentialsRejected, forbidsRetry, isTransient } from './retry.js';
 import { readServiceError, ServiceError } from './service-error.js';
@@ -53,7 +50,6 @@ import { readTlsOptions } from './connection/tls-options.js';
 import { readConnectArguments, type EndpointUrls } from './calls/connect-arguments.js';
 import {
   completeOptions,
-  copyConnectOptions,
   type CompleteOptions,
   type ClientOptions,
   type EnvironmentOptions,
@@ -68,6 +64,7 @@ export { decryptStream, encryptStream } from './envelope/envelope.js';
 export type { ByteSource, DecryptOptions, EncryptOptions } from './envelope/envelope.js';
 export { decryptFile, encryptFile } from './envelope/envelope-files.js';
 export type { SubscribeOptions, Subscription } from './subscriptions.js';
+export type * from './readiness.js';
 export type { Answer, CallOptions } from './requests.js';
 export { findCluster, type FoundCluster, type LookupOptions } from './address-lookup.js';
 export type { ClientOptions, ConnectOptions, EnvironmentOptions } from './connect-options.js';
@@ -113,6 +110,10 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   /** the URLs at which the installation is known to listen */
   readonly #serverUrls: Set<string>;
   #connection: Connection | undefined;
+  /** set if the daemon has refused the credentials of `#connection` since it was opened */
+  #refusal: { readonly error: ServiceError; readonly lastId: number } | undefined;
+  /** the id of the newest request */
+  #lastId = 0;
   #draining: Promise<void> | undefined;
   #awsConfig: AwsConfig | undefined;
   /** one timer for all deadlines; runs only while there are requests */
@@ -168,8 +169,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     first: ClientOptions | EnvironmentOptions | EndpointUrls = {},
     second?: unknown,
   ): Promise<KeyspanClient> {
-    const { options: given, urls } = readConnectArguments(first, second);
-    const options = copyConnectOptions(given);
+    const { options, urls } = readConnectArguments(first, second);
     const complete = await completeOptions(options, urls);
     const endpoints = await resolveEndpoints(complete.endpoints, complete);
     const connect = async (): Promise<KeyspanClient> => {
@@ -189,6 +189,26 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   /** the ENI in use; undefined while disconnected */
   get endpoint(): string | undefined {
     return this.#connection?.endpoint;
+  }
+
+  /**
+   * Whether a call could be sent now, and if not, why. Reading it sends nothing, and needs no
+   * permission. Unless the client is closed, it keeps trying to become ready again.
+   */
+  get readiness(): Readiness {
+    if (this.#isClosed) return { isReady: false, reason: 'closed' };
+    if (!this.#connection) return this.#connector.readiness;
+    if (this.#refusal) return { isReady: false, reason: 'refused', cause: this.#refusal.error };
+    if (this.#isFull) return { isReady: false, reason: 'overloaded' };
+    return { isReady: true, endpoint: this.#connection.endpoint };
+  }
+
+  get #isClosed(): boolean {
+    return this.#draining !== undefined || this.#closing.signal.aborted;
+  }
+
+  get #isFull(): boolean {
+    return this.#requests.size >= LIMITS.client_pending_max;
   }
 
   /**
@@ -257,8 +277,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
    * until each pending request is answered or times out.
    */
   async close(options: { readonly drain?: boolean } = {}): Promise<void> {
-    requireKnownOptions('close', options, ['drain']);
-    if (options.drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
+    const { drain } = requireKnownOptions('close', options, ['drain']);
+    if (drain) await (this.#draining ??= this.#requests.waitUntilEmpty());
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     clearInterval(this.#sweeper);
@@ -271,10 +291,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     await this.close();
   }
 
-  async #call(invocation: Invocation): Promise<SdkAnswer> {
-    if (isInsideArguments()) await Promise.resolve();
-    requireObject('The parameters of this call', invocation.params);
-    requireKnownOptions('this call', invocation.options, CALL_OPTIONS);
+  async #call(given: Invocation): Promise<SdkAnswer> {
+    const invocation = given.isFromSdk ? given : readInvocation(given);
     const signal = joinSignals(invocation.options);
     signal?.throwIfAborted();
     let request: Request<Connection> | undefined;
@@ -297,13 +315,14 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     settlement: Settlement,
     signal: AbortSignal | undefined,
   ): Request<Connection> {
-    if (this.#draining || this.#closing.signal.aborted) throw closedError();
-    const { size, nextId } = this.#requests;
-    if (size >= LIMITS.client_pending_max) {
+    if (this.#isClosed) throw closedError();
+    if (this.#isFull) {
       throw new KeyspanError('ThrottlingException', 'too many pending requests in this client');
     }
+    const { nextId } = this.#requests;
     const request = createRequest<Connection>(nextId, invocation, this.#defaults, settlement);
     this.#requests.add(request);
+    this.#lastId = request.id;
     this.#sweeper ??= setInterval(() => this.#sweep(), LIMITS.client_sweep_interval_ms);
     if (signal) this.#watch(request, settlement, signal);
     this.#pump();
@@ -341,6 +360,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     if (this.#requests.size > 0) return;
     clearInterval(this.#sweeper);
     this.#sweeper = undefined;
+    // without calls, only a new handshake can tell when the credentials are accepted again
+    if (this.#connection && this.#refusal) this.#abandon(this.#connection, this.#refusal.error);
   }
 
   #received(connection: Connection, message: unknown): void {
@@ -364,6 +385,8 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     const requestId = typeof response['requestId'] === 'string' ? response['requestId'] : undefined;
     if (error !== undefined) return this.#refused(request, error, requestId);
     this.#requests.remove(request);
+    // an older request may have been admitted before the refusal
+    if (this.#refusal && request.id > this.#refusal.lastId) this.#refusal = undefined;
     const result = (response['result'] ?? {}) as Record<string, unknown>;
     if (request.isFromSdk) return request.settlement.resolve({ result, requestId });
     // at once, because the next message may be a newer event
@@ -394,11 +417,14 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
       return;
     }
     const { via } = request;
-    if (via && areCredentialsRejected(refusal.code) && this.#connector.renewIdentity()) {
-      // the next connection uses renewed credentials
-      request.refusal = refusal;
-      void via.close();
-      return this.#lost(via, refusal);
+    if (via && areCredentialsRejected(refusal.code)) {
+      if (this.#connector.renewIdentity()) {
+        // the next connection uses renewed credentials
+        request.refusal = refusal;
+        return this.#abandon(via, refusal);
+      }
+      // the connection stays for now, because requests in flight may still succeed
+      this.#refusal = { error: refusal, lastId: this.#lastId };
     }
     this.#requests.remove(request);
     // a session logs in again after HsmNotLoggedIn, and then has the same doubt
@@ -407,10 +433,16 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     request.settlement.reject(isDoubtful ? doubtRefusal(refusal) : refusal);
   }
 
+  #abandon(connection: Connection, reason: Error): void {
+    void connection.close();
+    this.#lost(connection, reason);
+  }
+
   #lost(connection: Connection, reason: Error): void {
     for (const request of this.#requests.requeue(connection)) request.settlement.reject(reason);
     if (connection !== this.#connection) return;
     this.#connection = undefined;
+    this.#refusal = undefined;
     this.#connector.lost(reason);
     this.#subscriptions.stopRenewing();
     // a listener that throws must not interrupt the failover
@@ -434,6 +466,13 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     this.#pump();
   }
 }
+
+/** A getter may itself make a call or close the client, so this comes before any check. */
+const readInvocation = (given: Invocation): Invocation => ({
+  ...given,
+  params: readCallParams(given.action, given.params),
+  options: readCallOptions(given.options),
+});
 
 const closedError = (): KeyspanError =>
   new KeyspanError('KeyspanConnection', 'the client is closed');

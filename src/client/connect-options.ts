@@ -3,7 +3,6 @@ import type { Subprotocol } from '../protocol/keyspan/client-frames.js';
 import type { LookupOptions } from './address-lookup.js';
 import type { ClientIdentity } from './connection/connection.js';
 import { usageError } from './calls/arguments.js';
-import { copyBytes } from './calls/own-memory.js';
 import { findClientFolder, objectToTunnelUrl, readClientFolder } from './remote/client-folder.js';
 import {
   completePaths,
@@ -71,37 +70,6 @@ export type CompleteOptions = ClientOptions & {
   /** the client folder from which the certificate was read */
   readonly certificateFolder?: string | undefined;
 };
-
-/** The options that are read by name, so that they may be inherited or be getters of a class. */
-const READ_BY_NAME = [
-  'awsEndpoint',
-  'ca',
-  'certificate',
-  'clientDir',
-  'clusterId',
-  'connectTimeoutMs',
-  'credentials',
-  'endpoints',
-  'home',
-  'mtls',
-  'tunnel',
-];
-
-/** Copies the options of `connect`, which uses them over time. Credentials stay live. */
-export function copyConnectOptions<Options extends object>(given: Options): Options {
-  const own = Object.entries(given).map(([name, value]) => [name, copyOption(name, value)]);
-  const copy = Object.fromEntries(own) as Options;
-  for (const name of READ_BY_NAME.filter((known) => !Object.hasOwn(copy, known)))
-    Object.defineProperty(copy, name, { value: copyOption(name, Reflect.get(given, name)) });
-  return copy;
-}
-
-function copyOption(name: string, value: unknown): unknown {
-  if (value instanceof Uint8Array) return copyBytes(value);
-  if (name === 'mtls' && value) return copyConnectOptions(value);
-  const isList = Array.isArray(value) && (name === 'endpoints' || name === 'ca');
-  return isList ? value.map((item) => copyOption('', item)) : value;
-}
 
 /**
  * Adds what the environment says, and checks that the options fit together.

@@ -13,16 +13,11 @@ import {
 } from '../protocol/hsm/session.js';
 import type { ChangedUser } from '../protocol/hsm/session-results.js';
 import { readBytes, requireKnownOptions, usageError } from './calls/arguments.js';
-import {
-  copyCallOptions,
-  doubtIfRepeated,
-  RefusedCall,
-  takeRefusal,
-} from './calls/refused-call.js';
+import { doubtIfRepeated, RefusedCall, takeRefusal } from './calls/refused-call.js';
 import { readSessionRequest } from './calls/request-fields.js';
 import { SharedWait } from './calls/shared-wait.js';
 import { decodeBlob } from './kms-actions.js';
-import { CALL_OPTIONS, type Answer, type CallOptions } from './requests.js';
+import { readCallOptions, type Answer, type CallOptions } from './requests.js';
 import { isTransient } from './retry.js';
 import { ServiceError } from './service-error.js';
 
@@ -38,7 +33,7 @@ export interface SessionOptions {
    * Required if the user has a second factor. The client calls this function once per HSM. It must
    * sign `token` with the user's MFA key (RSA PKCS #1 v1.5 with SHA-256).
    */
-  readonly secondFactor?: (token: Uint8Array) => Uint8Array | Promise<Uint8Array>;
+  readonly secondFactor?: (token: Uint8Array<ArrayBuffer>) => Uint8Array | Promise<Uint8Array>;
 }
 
 const SESSION_OPTIONS = ['username', 'password', 'role', 'cluster', 'secondFactor'];
@@ -106,8 +101,8 @@ export class HsmLogin {
   /** the error that prevents this session from logging in again */
   #refusal: unknown;
 
-  constructor(caller: SessionCaller, options: SessionOptions) {
-    requireKnownOptions('session', options, SESSION_OPTIONS);
+  constructor(caller: SessionCaller, given: SessionOptions) {
+    const options = requireKnownOptions('session', given, SESSION_OPTIONS);
     if (typeof options.username !== 'string' || typeof options.password !== 'string')
       throw usageError('A session needs a username and a password, as strings.');
     this.#caller = caller;
@@ -118,12 +113,13 @@ export class HsmLogin {
     this.role = options.role ?? 'crypto-user';
   }
 
-  /** Changes this user's own password, and logs in with the new one from then on. */
-  async changeOwnPassword(
-    request: { readonly password: string },
-    options?: CallOptions,
-  ): Promise<ChangedUser> {
-    const { password } = request;
+  /** After a change of this user's own password, the session logs in with the new one. */
+  async changePassword(given: object, options?: CallOptions): Promise<ChangedUser> {
+    const request = readSessionRequest('UserChangePassword', given);
+    const { username, password } = request;
+    const isOwn = typeof username === 'string' && username.toLowerCase() === this.username;
+    if (!isOwn || typeof password !== 'string')
+      return await this.call('UserChangePassword', request, options);
     const params = { ...request, withReceipt: true };
     try {
       const { receipt, ...changed } = await this.call('UserChangePassword', params, options);
@@ -137,8 +133,8 @@ export class HsmLogin {
     }
   }
 
-  async logout(options?: CallOptions): Promise<void> {
-    requireKnownOptions('logout', options ?? {}, CALL_OPTIONS);
+  async logout(given?: CallOptions): Promise<void> {
+    const options = readCallOptions(given);
     if (this.#isLoggedOut) return;
     this.#isLoggedOut = true;
     try {
@@ -154,10 +150,10 @@ export class HsmLogin {
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
     const name = this.#loginId;
-    const sent = this.#addLogin(readSessionRequest(request));
+    const sent = this.#addLogin(readSessionRequest(action, request));
     // reuse the idempotency token, so that a request that ran before a restart is not repeated
     // after the new login
-    const once = withIdempotencyToken(action, sent, copyCallOptions(options));
+    const once = withIdempotencyToken(action, sent, readCallOptions(options));
     try {
       return await this.#ask(action, sent, once);
     } catch (error) {
@@ -177,7 +173,7 @@ export class HsmLogin {
     request: object,
     options?: CallOptions,
   ): Promise<HsmSessionResults[A]> {
-    const once = withIdempotencyToken(action, request, copyCallOptions(options));
+    const once = withIdempotencyToken(action, request, readCallOptions(options));
     const sent = this.#addLogin({ ...request, destination: to.#current() });
     try {
       return await this.#ask(action, sent, once);

@@ -1,5 +1,6 @@
 import type { ListedToken, QuorumValues, UnsignedToken } from '../protocol/hsm/session-results.js';
 import { readBytes } from './calls/arguments.js';
+import { joinBytes } from './calls/own-memory.js';
 import { decodeBlob } from './kms-actions.js';
 import type { CallOptions } from './requests.js';
 import type { ActionParams, HsmLogin } from './hsm-login.js';
@@ -8,8 +9,8 @@ import type { ActionParams, HsmLogin } from './hsm-login.js';
  * Concatenates the quorum tokens from `HsmQuorum.generate`. Each approver signs the result with
  * SHA-256.
  */
-export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array =>
-  Buffer.concat(tokens.map(({ token }) => readBytes('A token', token)));
+export const joinTokens = (tokens: readonly UnsignedToken[]): Uint8Array<ArrayBuffer> =>
+  joinBytes(tokens.map(({ token }) => readBytes('A token', token)));
 
 /** Quorum authentication: operations that M of N users must approve. */
 export class HsmQuorum {
@@ -27,7 +28,7 @@ export class HsmQuorum {
   async generate(
     request: ActionParams<'QuorumGenerate'>,
     options?: CallOptions,
-  ): Promise<readonly UnsignedToken[]> {
+  ): Promise<readonly (UnsignedToken & { readonly token: Uint8Array<ArrayBuffer> })[]> {
     const { tokens } = await this.#login.call('QuorumGenerate', request, options);
     return tokens.map(({ hsm, token }) => ({ hsm, token: decodeBlob(token) }));
   }

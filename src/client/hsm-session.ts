@@ -118,7 +118,7 @@ export class HsmSession implements AsyncDisposable {
   async wrapKey(
     request: WrapKeyRequest,
     options?: CallOptions,
-  ): Promise<{ readonly data: Uint8Array; readonly iv?: Uint8Array }> {
+  ): Promise<{ readonly data: Uint8Array<ArrayBuffer>; readonly iv?: Uint8Array<ArrayBuffer> }> {
     const { data, iv } = await this.#login.call('KeyWrap', request, options);
     return { data: decodeBlob(data), ...(iv === undefined ? {} : { iv: decodeBlob(iv) }) };
   }
@@ -129,7 +129,7 @@ export class HsmSession implements AsyncDisposable {
   }
 
   /** Signs data, or a digest if `digested` is set. */
-  sign(request: SignRequest, options?: CallOptions): Promise<Uint8Array> {
+  sign(request: SignRequest, options?: CallOptions): Promise<Uint8Array<ArrayBuffer>> {
     // not async, for speed: applications sign thousands of times a second
     const answer = this.#login.call('KeySign', request, options);
     return answer.then(({ signature }) => decodeBlob(signature));
@@ -204,13 +204,8 @@ export class HsmSession implements AsyncDisposable {
    * Changes the user's own password. An admin can change any user's password, which also unlocks
    * that user.
    */
-  async changePassword(
-    request: ChangePasswordRequest,
-    options?: CallOptions,
-  ): Promise<ChangedUser> {
-    const isOwn = request.username.toLowerCase() === this.username;
-    if (isOwn) return await this.#login.changeOwnPassword(request, options);
-    return await this.#login.call('UserChangePassword', request, options);
+  changePassword(request: ChangePasswordRequest, options?: CallOptions): Promise<ChangedUser> {
+    return this.#login.changePassword(request, options);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { parseBase64 } from '../core/bytes.js';
 import { KeyspanError } from '../core/errors.js';
-import { KMS_ACTIONS, KMS_SCHEMAS, type KmsAction, type KmsAnswer } from '../protocol/aws/kms.js';
+import { KMS_ACTIONS, KMS_SCHEMAS, type KmsAction } from '../protocol/aws/kms.js';
 import type { Field, Fields, ResultFields } from '../protocol/aws/shapes.js';
 import { requireKnownOptions } from './calls/arguments.js';
 import { copyBytes } from './calls/own-memory.js';
@@ -25,7 +25,9 @@ export type KmsRequest<A extends KmsAction> = Flat<
   ResultFields<(typeof KMS_ACTIONS)[A]> & WithCiphertext<A>
 >;
 /** The result of an action. Blobs are bytes, timestamps are seconds since 1970. */
-export type KmsResponse<A extends KmsAction> = Flat<KmsAnswer<A>>;
+export type KmsResponse<A extends KmsAction> = Flat<
+  ResultFields<(typeof KMS_SCHEMAS)[A]['response'], Uint8Array<ArrayBuffer>>
+>;
 
 /** Name-value pairs that a ciphertext is bound to. They are not secret. */
 export type EncryptionContext = Readonly<Record<string, string>>;
@@ -69,7 +71,7 @@ interface ShortForms {
   readonly updateAlias: Short<AliasTarget>;
   readonly deleteAlias: Short<string>;
   /** takes the number of bytes */
-  readonly generateRandom: Short<number, Uint8Array>;
+  readonly generateRandom: Short<number, Uint8Array<ArrayBuffer>>;
 }
 
 /**
@@ -99,8 +101,8 @@ interface ShortForm {
 
 const keyId = (KeyId: string): object => ({ KeyId });
 function toAliasParams(alias: AliasTarget): object {
-  requireKnownOptions('this short form', alias, ['name', 'targetKeyId']);
-  return { AliasName: alias.name, TargetKeyId: alias.targetKeyId };
+  const target = requireKnownOptions('this short form', alias, ['name', 'targetKeyId']);
+  return { AliasName: target.name, TargetKeyId: target.targetKeyId };
 }
 
 const SHORT_FORMS: { readonly [A in KmsAction]?: ShortForm } = {
@@ -143,7 +145,7 @@ function createMethod(
       const result = await perform(short.params(request as never), options);
       return short.result?.(result);
     }
-    const result = await perform(readKmsRequest(action, request, KMS_ACTIONS[action]), options);
+    const result = await perform(readKmsRequest(action, request), options);
     return action === 'CreateKey' ? { ...(result['KeyMetadata'] as object), ...result } : result;
   };
 }
@@ -165,8 +167,9 @@ function readBlobs(blobs: readonly [string, Field][], result: Result): Result {
 }
 
 /** Decodes a blob in a response, which is bytes with CBOR and base64 with JSON. */
-export function decodeBlob(value: unknown): Uint8Array {
-  if (value instanceof Uint8Array) return value;
+export function decodeBlob(value: unknown): Uint8Array<ArrayBuffer> {
+  // the client has given each blob an ArrayBuffer of its own
+  if (value instanceof Uint8Array) return value as Uint8Array<ArrayBuffer>;
   const bytes = typeof value === 'string' ? parseBase64(value) : undefined;
   if (!bytes) throw new KeyspanError('SerializationException', 'the response contains no blob');
   return copyBytes(bytes);

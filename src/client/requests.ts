@@ -4,6 +4,7 @@ import { withKind } from '../core/errors/detail.js';
 import { TIMEOUT_ADVICE } from '../core/limits/timeouts.js';
 import { InFlight } from '../core/tasks/in-flight.js';
 import { LIMITS } from '../core/limits.js';
+import { requireKnownOptions } from './calls/arguments.js';
 import { setCause } from './calls/call-errors.js';
 import type { ServiceError } from './service-error.js';
 
@@ -35,7 +36,11 @@ export interface CallOptions {
   readonly retries?: boolean;
 }
 
-export const CALL_OPTIONS = ['timeoutMs', 'token', 'signal', 'abortSignal', 'retries'] as const;
+const CALL_OPTIONS = ['timeoutMs', 'token', 'signal', 'abortSignal', 'retries'];
+
+/** Copies the options of a call. Signals stay live. */
+export const readCallOptions = (options: CallOptions | undefined): CallOptions =>
+  options === undefined ? {} : requireKnownOptions('this call', options, CALL_OPTIONS);
 
 /** Settles the promise of a request. */
 export interface Settlement {

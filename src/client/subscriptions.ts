@@ -49,11 +49,11 @@ export class Subscriptions {
       throw usageError(
         "subscribe takes a list and a listener, as in subscribe(['hsm'], listener).",
       );
-    requireKnownOptions('subscribe', options, ['current']);
+    const { current } = requireKnownOptions('subscribe', options, ['current']);
     if (this.#all.size >= LIMITS.subscriptions_max) {
       throw new KeyspanError('LimitExceededException', 'too many subscriptions');
     }
-    const subscriber = new Subscriber(events, listener, options.current === true);
+    const subscriber = new Subscriber(events, listener, current === true);
     const close = (): void => {
       this.#all.delete(subscriber);
       subscriber.close();

@@ -132,19 +132,46 @@ const PROGRAMS = {
       await kms.createAlias({ name: 'alias/a', targetKeyId: made.KeyId }),
       await kms.updateAlias({ name: 'alias/a', targetKeyId: made.KeyId }),
     ];
-    const random: Uint8Array = await kms.generateRandom(8);
+    const random = await kms.generateRandom(8);
     const context: EncryptionContext = { a: 'b' };
     const answer = { Plaintext: random, CiphertextBlob: random, KeyId: 'k' };
     const fake: Pick<KmsActions, 'generateDataKey' | 'decrypt'> = {
       generateDataKey: async ({ KeyId }): Promise<KmsResponse<'GenerateDataKey'>> =>
         ({ ...answer, KeyId }),
       decrypt: async ({ CiphertextBlob }: { CiphertextBlob: Uint8Array }) =>
-        ({ ...answer, Plaintext: CiphertextBlob }),
+        ({ ...answer, Plaintext: Buffer.from(CiphertextBlob) }),
     };
     decryptStream(fake, encryptStream(fake, process.stdin, { keyId: 'k', context }));
     console.log(state, nothing, ServiceError);
   `,
 };
+
+/** Passes results to the next action, and to the web's APIs. */
+const RESULTS = `import { joinTokens, type HsmSession, type KeyspanClient } from 'keyspan';
+  export async function passOn(client: KeyspanClient, session: HsmSession, Message: Buffer) {
+    const { kms, readiness } = client;
+    const key = await kms.createKey();
+    const signed = await kms.sign({ ...key, Message, SigningAlgorithm: 'ECDSA_SHA_256' });
+    await kms.verify({ ...signed, Message });
+    const tag = await kms.generateMac({ ...key, Message, MacAlgorithm: 'HMAC_SHA_256' });
+    await kms.verifyMac({ ...tag, Message });
+    await kms.decapsulate(await kms.encapsulate({ ...key, EncapsulationAlgorithm: 'ML_KEM' }));
+    for (const entry of (await kms.listKeys()).Keys) await kms.describeKey(entry);
+    for (const entry of (await kms.listGrants(key)).Grants) await kms.revokeGrant(entry);
+    for (const entry of (await kms.listAliases()).Aliases) await kms.deleteAlias(entry);
+    const { CustomKeyStores } = await kms.describeCustomKeyStores();
+    for (const entry of CustomKeyStores) await kms.connectCustomKeyStore(entry);
+    const { Plaintext } = await kms.decrypt(await kms.generateDataKey({ KeyId: key.KeyId }));
+    await crypto.subtle.importKey('raw', Plaintext, 'AES-GCM', false, ['encrypt']);
+    const tokens = await session.quorum.generate({ service: 'user' });
+    const keys = { payload: '', wrapping: '' };
+    const wrapped = await session.wrapKey({ ...keys, mechanism: { name: 'aes-gcm' } });
+    const signature = await session.sign({ key: '', mechanism: { name: 'ecdsa' }, data: Message });
+    new Blob([signed.Signature, await kms.generateRandom(8), wrapped.data, signature]);
+    new Blob([joinTokens(tokens), ...tokens.map(({ token }) => token)]);
+    return readiness.isReady ? readiness.endpoint : readiness.reason;
+  }
+`;
 
 test('a CommonJS project has types, and they are those that ES modules get', () => {
   const project = newProject();
@@ -155,9 +182,11 @@ test('a CommonJS project has types, and they are those that ES modules get', () 
     export const client: KeyspanClient = await connect();`;
   writeFileSync(join(project, 'required.cts'), required);
   writeFileSync(join(project, 'imported.mts'), imported);
+  const results = ['results.cts', 'results.mts'];
+  for (const name of results) writeFileSync(join(project, name), RESULTS);
   const compiler = packageFile('node_modules/typescript/bin/tsc');
   const options = ['--strict', '--noEmit', '--module', 'node16', '--types', 'node'];
-  const args = [compiler, ...options, 'imported.mts'];
+  const args = [compiler, ...options, 'imported.mts', ...results];
   const compiled = spawnSync(process.execPath, args, { cwd: project, encoding: 'utf8' });
   expect(compiled).toMatchObject({ stdout: '', status: 0 });
 });

@@ -46,7 +46,10 @@ describe('example programs', () => {
     ['docs/reference/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
     [
       'docs/guides/client-library.md',
-      /^hello\nEnabled\n16 random bytes\n.*READY\nSales.*\n1000000 bytes decrypted\ntrue\n$/,
+      new RegExp(
+        '^hello\nEnabled\n16 random bytes\n200 ready\n503 closed\n.*READY\nSales.*\n' +
+          '1000000 bytes decrypted\ntrue\n$',
+      ),
     ],
   ])('in %s', async (page, expected) => {
     const { stdout: variables } = await installation.keyspan('env', '--json');

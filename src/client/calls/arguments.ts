@@ -24,25 +24,61 @@ export function refuseName(where: string, name: string, known: readonly string[]
   throw usageError(`${where} does not take ${name}. ${advice}`);
 }
 
-export function requireObject(
-  where: string,
-  value: unknown,
-): asserts value is Readonly<Record<string, unknown>> {
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isObject || isMap(value) || value instanceof Promise)
-    throw usageError(`${where} must be an object.`);
+type Fields = Record<string, unknown>;
+
+/** Whether a value is a plain object or an instance of a class, but not of a built-in one. */
+export const isRecord = (value: unknown): value is Readonly<Fields> =>
+  isPlainObject(value) || Object.prototype.toString.call(value) === '[object Object]';
+
+export function requireObject(where: string, value: unknown): asserts value is Readonly<Fields> {
+  if (!isRecord(value)) throw usageError(`${where} must be an object.`);
 }
 
-/** @throws KeyspanError KeyspanUsage for an option that would have no effect */
-export function requireKnownOptions(where: string, given: unknown, known: readonly string[]): void {
-  requireObject(`The options of ${where}`, given);
-  for (const name of Object.keys(given)) {
+/**
+ * Copies an object's own and inherited properties and getters, and reads each of them once.
+ * @param known these are copied even if they are methods, or cannot be enumerated
+ */
+export function readFields(given: Readonly<Fields>, known: readonly string[] = []): Fields {
+  const fields = { ...given };
+  for (const name of isPlainObject(given) ? known : new Set(listInherited(given).concat(known))) {
+    if (Object.hasOwn(fields, name)) continue;
     const value = given[name];
+    if (value !== undefined) fields[name] = value;
+  }
+  return fields;
+}
+
+/** Lists the getters and the data of an object's prototypes, but not their methods. */
+function listInherited(child: object): string[] {
+  if (isPlainObject(child)) return [];
+  const prototype = Object.getPrototypeOf(child) as object;
+  const names = Object.entries(Object.getOwnPropertyDescriptors(prototype))
+    .filter(
+      ([, field]) => 'get' in field || (field.enumerable && typeof field.value !== 'function'),
+    )
+    .map(([name]) => name);
+  return [...names, ...listInherited(prototype)];
+}
+
+/**
+ * @returns a copy of the options, which the caller must use in their place
+ * @throws KeyspanError KeyspanUsage for an option that would have no effect
+ */
+export function requireKnownOptions<Options>(
+  where: string,
+  given: Options,
+  known: readonly string[],
+): Options {
+  requireObject(`The options of ${where}`, given);
+  const options = readFields(given, known);
+  for (const name of Object.keys(options)) {
+    const value = options[name];
     if (value === undefined) continue;
     if (!known.includes(name)) refuseName(where, name, known);
     if (name.endsWith('Ms') && (typeof value !== 'number' || Number.isNaN(value)))
       throw usageError(`${name} must be a number of milliseconds.`);
   }
+  return options as Options;
 }
 
 /**
@@ -62,7 +98,7 @@ export function readBytes(where: string, value: unknown): Uint8Array {
 }
 
 /** Another realm has an `Object.prototype` of its own. */
-export function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isPlainObject(value: unknown): value is Readonly<Fields> {
   if (typeof value !== 'object' || value === null) return false;
   const prototype = Object.getPrototypeOf(value) as object | null;
   if (prototype === Object.prototype || prototype === null) return true;

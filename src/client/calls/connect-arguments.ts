@@ -1,7 +1,8 @@
 // Reads the arguments of `connect`, and refuses those that would have no effect.
 import type { FoundCluster } from '../address-lookup.js';
 import type { ClientOptions, EnvironmentOptions } from '../connect-options.js';
-import { requireKnownOptions, requireObject, usageError } from './arguments.js';
+import { readFields, requireKnownOptions, requireObject, usageError } from './arguments.js';
+import { copyBytes } from './own-memory.js';
 
 /** A `wss://` URL, or several in an array or separated by commas. */
 export type EndpointUrls = string | URL | readonly string[];
@@ -33,7 +34,10 @@ const KNOWN_OPTIONS: Record<keyof ClientOptions | keyof EnvironmentOptions, true
 };
 const WSS_URL = /^wss:\/\//i;
 
-/** @throws KeyspanError KeyspanUsage */
+/**
+ * Copies the options, because a client uses them over time. Credentials stay live.
+ * @throws KeyspanError KeyspanUsage
+ */
 export function readConnectArguments(
   first: ClientOptions | EnvironmentOptions | EndpointUrls,
   second: unknown,
@@ -48,10 +52,22 @@ export function readConnectArguments(
     throw usageError('connect takes options, or URLs of the form wss://ADDRESS:PORT/v1/REGION.');
   }
   requireObject('The options of connect', first);
-  const known = [...Object.keys(KNOWN_OPTIONS), ...listRedundantFields(first)];
-  requireKnownOptions('connect', first, known);
-  if (first.mtls) requireKnownOptions('mtls', first.mtls, ['certificate', 'privateKey']);
-  return { options: first };
+  const names = Object.keys(KNOWN_OPTIONS);
+  const fields = readFields(first, names);
+  const known = [...names, ...listRedundantFields(fields)];
+  return { options: copyValues(requireKnownOptions('connect', fields, known)) };
+}
+
+const copyValues = (options: object): object =>
+  Object.fromEntries(
+    Object.entries(options).map(([name, value]) => [name, copyValue(name, value)]),
+  );
+
+function copyValue(name: string, value: unknown): unknown {
+  if (value instanceof Uint8Array) return copyBytes(value);
+  if (name === 'mtls' && value)
+    return copyValues(requireKnownOptions(name, value, ['certificate', 'privateKey']));
+  return Array.isArray(value) ? value.map((item) => copyValue(name, item)) : value;
 }
 
 /**

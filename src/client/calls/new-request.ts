@@ -8,7 +8,7 @@ import { needsToken } from '../retry.js';
 import { encodeRequest } from './request-encoding.js';
 import { isForgottenChange } from './unknown-outcome.js';
 
-/** What an application asks for. */
+/** What an application asks for, as plain data. */
 export interface Invocation {
   readonly action: string;
   readonly params: object;
@@ -22,30 +22,8 @@ export interface RequestDefaults {
   readonly timeoutMs: number;
 }
 
-let isCreating = false;
-
-/**
- * Whether the current code is a getter or `toJSON` of a call's arguments. A call from there must
- * wait, because it would take the other call's id and overwrite the encoder's buffer.
- */
-export const isInsideArguments = (): boolean => isCreating;
-
 /** @throws the errors of `encodeRequest` */
 export function createRequest<Via>(
-  id: number,
-  invocation: Invocation,
-  defaults: RequestDefaults,
-  settlement: Settlement,
-): Request<Via> {
-  isCreating = true;
-  try {
-    return buildRequest(id, invocation, defaults, settlement);
-  } finally {
-    isCreating = false;
-  }
-}
-
-function buildRequest<Via>(
   id: number,
   { action, params, options, isFromSdk, isUrgent }: Invocation,
   defaults: RequestDefaults,

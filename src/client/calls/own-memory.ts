@@ -1,14 +1,14 @@
 // The decoder's blobs are views of a network buffer, which also holds other calls' results.
 
 /** Copies bytes into an ArrayBuffer of their own, which the caller may read or transfer. */
-export function copyBytes(bytes: Uint8Array): Buffer {
+export function copyBytes(bytes: Uint8Array): Buffer<ArrayBuffer> {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;
 }
 
 /** Like `Buffer.concat`, whose short results share a pool with the rest of the process. */
-export function joinBytes(parts: readonly Uint8Array[]): Buffer {
+export function joinBytes(parts: readonly Uint8Array[]): Buffer<ArrayBuffer> {
   const joined = Buffer.concat(parts);
   return joined.buffer.byteLength === joined.length ? joined : copyBytes(joined);
 }

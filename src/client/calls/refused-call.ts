@@ -4,8 +4,7 @@ import { remainingMs, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { decodeCborItem } from '../../core/cbor/decode.js';
-import { CALL_OPTIONS, type CallOptions, type Request } from '../requests.js';
-import { requireObject } from './arguments.js';
+import type { CallOptions, Request } from '../requests.js';
 import type { SharedWait } from './shared-wait.js';
 import { joinSignals } from './signals.js';
 import { doubtRefusal } from './unknown-outcome.js';
@@ -38,17 +37,6 @@ export function takeRefusal(error: unknown): Refusal | undefined {
 /** Returns the error for a call whose refused request may have taken effect before. */
 export const doubtIfRepeated = (error: unknown, refusal: Refusal | undefined): unknown =>
   refusal?.request.isForgotten && refusal.request.mayHaveRun ? doubtRefusal(error) : error;
-
-/** Copies the options, including those that are getters of a class. Signals stay live. */
-export function copyCallOptions(options: CallOptions | undefined): CallOptions {
-  if (options === undefined) return {};
-  requireObject('The options of this call', options);
-  const copy: Record<string, unknown> = { ...options };
-  for (const name of CALL_OPTIONS) {
-    if (!(name in copy) && options[name] !== undefined) copy[name] = options[name];
-  }
-  return copy;
-}
 
 /** The rest of a call that was refused because its login had ended. */
 export class RefusedCall {

@@ -1,71 +1,107 @@
-// Checks the requests of typed methods. The daemon would read a string as base64, and like AWS it
-// ignores a field of KMS that it does not know.
-import { KMS_SCHEMAS } from '../../protocol/aws/kms.js';
-import { KEY_METADATA } from '../../protocol/aws/kms-responses.js';
+// Derives the reader of each action's request from its schema. Typed methods are strict, because
+// the daemon would read a string as base64, and like AWS it ignores an unknown field of KMS.
+// `client.call` takes AWS's JSON, and leaves both to the daemon.
+import { isKmsAction, KMS_ACTIONS, type KmsAction } from '../../protocol/aws/kms.js';
 import type { Fields, Shape } from '../../protocol/aws/shapes.js';
-import { isPlainObject, readBytes, readContext, refuseName, requireObject } from './arguments.js';
+import {
+  HSM_SESSION_ACTIONS,
+  isHsmSessionAction,
+  type HsmSessionAction,
+} from '../../protocol/hsm/session.js';
+import type { Schema, Shape as SessionShape } from '../../protocol/schema.js';
+import { isPlainObject, readBytes, readContext, refuseName, usageError } from './arguments.js';
+import { requirePassedOnResponse } from './passed-on-responses.js';
+import { ifObject, listReader, readData, structureReader, type Reader } from './request-readers.js';
 
-const RESULT_FIELDS: ReadonlySet<string> = new Set(
-  [KEY_METADATA.members, ...Object.values(KMS_SCHEMAS).map(({ response }) => response)].flatMap(
-    (fields) => Object.keys(fields),
-  ),
-);
+type Params = Record<string, unknown>;
+type Mode = 'typed' | 'json';
 
-/** A program may pass on a key's metadata, a data key or the parameters for an import. */
-const mayBeResult = (action: string, given: object): boolean =>
-  'Arn' in given || action === 'Decrypt' || action === 'ImportKeyMaterial';
+const readAnyRequest = structureReader(new Map());
+/** by action, each created at its first use */
+const READERS: Record<Mode, Map<string, Reader<Params>>> = { typed: new Map(), json: new Map() };
 
-/** @throws KeyspanError KeyspanUsage */
-export function readKmsRequest(where: string, given: unknown, fields: Fields): object {
-  requireObject(`The argument of ${where}`, given);
-  for (const name of Object.keys(given)) {
-    if (Object.hasOwn(fields, name) || given[name] === undefined) continue;
-    if (!RESULT_FIELDS.has(name) || !mayBeResult(where, given))
-      refuseName(where, name, Object.keys(fields));
+/** Reads the argument of a method of `client.kms`. */
+export const readKmsRequest = (action: KmsAction, given: unknown): Params =>
+  findReader(action, 'typed')(action, given);
+
+/** Reads the argument of a session's method. The daemon itself refuses its unknown fields. */
+export const readSessionRequest = (action: HsmSessionAction, given: unknown): Params =>
+  findReader(action, 'typed')('request', given);
+
+/** Reads the parameters of `client.call`. */
+export const readCallParams = (action: string, given: unknown): Params =>
+  findReader(action, 'json')(action, given);
+
+function findReader(action: string, mode: Mode): Reader<Params> {
+  const cached = READERS[mode].get(action);
+  if (cached) return cached;
+  const reader = createReader(action, mode);
+  if (reader) READERS[mode].set(action, reader);
+  return reader ?? readAnyRequest;
+}
+
+function createReader(action: string, mode: Mode): Reader<Params> | undefined {
+  if (isHsmSessionAction(action))
+    return structureReader(createSessionReaders(HSM_SESSION_ACTIONS[action].request, mode));
+  if (!isKmsAction(action)) return undefined;
+  const fields = KMS_ACTIONS[action];
+  const readers = createKmsReaders(fields, mode);
+  if (mode === 'json') return structureReader(readers);
+  return structureReader(readers, (_, others, all) => requirePassedOnResponse(action, others, all));
+}
+
+const createKmsReaders = (fields: Fields, mode: Mode): Map<string, Reader> =>
+  new Map(Object.entries(fields).map(([name, shape]) => [name, createKmsReader(shape, mode)]));
+
+function createKmsReader(shape: Shape, mode: Mode): Reader {
+  switch (shape.kind) {
+    case 'map':
+      return mode === 'typed' ? readContext : ifObject(readJsonContext);
+    case 'blob':
+      return mode === 'typed' ? readKmsBytes : readData;
+    case 'list':
+      return listReader(createKmsReader(shape.of, mode));
+    case 'structure': {
+      const known = Object.keys(shape.members);
+      const refuse = (path: string, [name = '']: readonly string[]): void =>
+        refuseName(path, name, known);
+      const readers = createKmsReaders(shape.members, mode);
+      return ifObject(structureReader(readers, mode === 'typed' ? refuse : undefined));
+    }
+    default:
+      return readData;
   }
-  const request: Record<string, unknown> = {};
-  for (const name in fields) {
-    const value = given[name];
-    if (value !== undefined) request[name] = readKmsValue(name, value, fields[name]);
-  }
-  return request;
 }
 
-function readKmsValue(name: string, value: unknown, shape: Shape | undefined): unknown {
-  if (shape?.kind === 'map') return readContext(name, value);
-  if (value === null) return value;
-  if (shape?.kind === 'blob') return readBytes(name, value);
-  return shape?.kind === 'structure' ? readKmsRequest(name, value, shape.members) : value;
+const readKmsBytes: Reader = (path, value) => (value === null ? null : readBytes(path, value));
+const readJsonContext: Reader = (path, value) =>
+  isPlainObject(value) ? readData(path, value) : readContext(path, value);
+
+const getShape = (schema: Schema<unknown>): SessionShape | undefined =>
+  (schema as { readonly shape?: SessionShape }).shape;
+
+function createSessionReaders(schema: Schema<unknown>, mode: Mode): Map<string, Reader> {
+  const shape = getShape(schema);
+  const fields = shape && 'fields' in shape ? Object.entries(shape.fields) : [];
+  return new Map(fields.map(([name, field]) => [name, createSessionReader(field, mode)]));
 }
 
-/** `client.call` leaves AWS's JSON to the daemon, but JSON has no form for other contexts. */
-export function convertContexts(params: object, fields: Fields): object {
-  let converted = params as Readonly<Record<string, unknown>>;
-  for (const name in fields) {
-    const [shape, value] = [fields[name], converted[name]];
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) continue;
-    if (shape?.kind === 'structure')
-      converted = { ...converted, [name]: convertContexts(value, shape.members) };
-    else if (shape?.kind === 'map' && !isPlainObject(value))
-      converted = { ...converted, [name]: readContext(name, value) };
-  }
-  return converted;
+function createSessionReader(schema: Schema<unknown>, mode: Mode): Reader {
+  const shape = getShape(schema);
+  if (!shape) return readData;
+  if ('ifPresent' in shape) return createSessionReader(shape.ifPresent, mode);
+  if ('items' in shape) return listReader(createSessionReader(shape.items, mode));
+  if ('fields' in shape) return ifObject(structureReader(createSessionReaders(schema, mode)));
+  if (mode === 'json') return readData;
+  if ('values' in shape) return readAttributes;
+  return 'type' in shape && shape.type === 'blob' ? readBytes : readData;
 }
 
-/** The binary fields of an HSM user's requests, at any depth. */
-const SESSION_BLOBS: ReadonlySet<string> = new Set(['aad', 'data', 'iv', 'signature', 'token']);
-
-/** The daemon itself refuses these requests' unknown fields. */
-export function readSessionRequest(given: unknown): object {
-  requireObject('A request', given);
-  const request: Record<string, unknown> = {};
-  for (const name of Object.keys(given)) request[name] = readSessionValue(name, given[name]);
-  return request;
-}
-
-function readSessionValue(name: string, value: unknown): unknown {
-  if (value === undefined || name === 'attributes') return value;
-  if (SESSION_BLOBS.has(name)) return readBytes(name, value);
-  if (Array.isArray(value)) return value.map((item) => readSessionValue(name, item));
-  return isPlainObject(value) ? readSessionRequest(value) : value;
+/** JSON would leave out an undefined attribute, and a filter without it finds other keys too. */
+function readAttributes(path: string, value: unknown): unknown {
+  const attributes = readData(path, value);
+  const pairs = isPlainObject(attributes) ? Object.entries(attributes) : [];
+  const [missing] = pairs.find(([, attribute]) => attribute === undefined) ?? [];
+  if (missing !== undefined) throw usageError(`${path}.${missing} is undefined. Give it a value.`);
+  return attributes;
 }

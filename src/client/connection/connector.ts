@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { hasPassed, pause, type Deadline } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Credentials } from '../../protocol/aws/signing.js';
+import type { NotReady } from '../readiness.js';
 import type { Outage } from '../requests.js';
 import { ServiceError } from '../service-error.js';
 import { Connection, isFatal, type ConnectionOptions, type ConnectionOwner } from './connection.js';
@@ -32,6 +33,8 @@ export class Connector {
   #options: ConnectionOptions;
   /** the last failure of an ENI */
   #eniError: unknown;
+  /** the ENIs whose last answer in this outage was a refusal; others may be down meanwhile */
+  readonly #refusals = new Map<string, unknown>();
   /** set from the start of a lookup until the provider gives credentials */
   #providerOutage: Outage | undefined;
 
@@ -46,9 +49,18 @@ export class Connector {
     return this.#providerOutage ?? { what: 'no ENI could be reached', cause: this.#eniError };
   }
 
+  /** the same as data, for as long as the client is not connected */
+  get readiness(): NotReady {
+    if (this.#providerOutage)
+      return { isReady: false, reason: 'no-credentials', cause: this.#providerOutage.cause };
+    const cause = [...this.#refusals.values()].at(-1) ?? this.#eniError;
+    return { isReady: false, reason: isFatal(cause) ? 'refused' : 'unreachable', cause };
+  }
+
   /** Records the loss of the client's connection. */
   lost(reason: Error): void {
     this.#eniError = reason;
+    this.#refusals.clear();
     this.failover.failed({ fatal: isFatal(reason) });
   }
 
@@ -132,9 +144,15 @@ export class Connector {
       const attempt = { endpoint, credentials, signal };
       return { connection: await Connection.open(attempt, this.#options, this.#owner) };
     } catch (error) {
-      if (!this.#providerOutage) this.#eniError = error;
+      if (!this.#providerOutage) this.#noteFailure(endpoint, error);
       return { error };
     }
+  }
+
+  #noteFailure(endpoint: string, error: unknown): void {
+    this.#eniError = error;
+    if (isFatal(error)) this.#refusals.set(endpoint, error);
+    else this.#refusals.delete(endpoint);
   }
 
   async #readCredentials(

@@ -69,11 +69,13 @@ export const KEY_METADATA = structure({
 });
 
 export const CUSTOM_KEY_STORE = structure({
-  CustomKeyStoreId: TEXT,
-  CustomKeyStoreName: TEXT,
+  CustomKeyStoreId: required(TEXT),
+  CustomKeyStoreName: required(TEXT),
   CloudHsmClusterId: TEXT,
   TrustAnchorCertificate: TEXT,
-  ConnectionState: oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
+  ConnectionState: required(
+    oneOf('CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'),
+  ),
   ConnectionErrorCode: oneOf(...CONNECTION_ERRORS),
   CreationDate: TIMESTAMP,
   CustomKeyStoreType: oneOf('AWS_CLOUDHSM', 'EXTERNAL_KEY_STORE'),

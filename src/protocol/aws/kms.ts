@@ -166,7 +166,7 @@ export const KMS_SCHEMAS = {
       KeyId: KEY_ID,
       SharedSecret: required(BLOB),
       SharedSecretCiphertextBlob: required(BLOB),
-      EncapsulationAlgorithm: result.ENCAPSULATION_ALGORITHM,
+      EncapsulationAlgorithm: required(result.ENCAPSULATION_ALGORITHM),
     },
   ),
   Encrypt: computes(
@@ -199,7 +199,7 @@ export const KMS_SCHEMAS = {
   GenerateMac: computes(MAC, {
     KeyId: KEY_ID,
     Mac: required(BLOB),
-    MacAlgorithm: result.MAC_ALGORITHM,
+    MacAlgorithm: required(result.MAC_ALGORITHM),
   }),
   GenerateRandom: computes(
     {
@@ -367,7 +367,7 @@ export const KMS_SCHEMAS = {
   Sign: computes(SIGNATURE, {
     KeyId: KEY_ID,
     Signature: required(BLOB),
-    SigningAlgorithm: result.SIGNING_ALGORITHM,
+    SigningAlgorithm: required(result.SIGNING_ALGORITHM),
   }),
   TagResource: changes({ KeyId: required(field.KEY_ID), Tags: required(field.TAGS) }),
   UntagResource: changes({ KeyId: required(field.KEY_ID), TagKeys: required(field.TAG_KEYS) }),

@@ -61,7 +61,7 @@ test.each([
   ['plain object or a Map', withContext(new URLSearchParams('tenant=a'))],
   ['plain object or a Map', withContext(Object.create({ tenant: 'a' }))],
   ['plain object or a Map', withContext(null)],
-  ['tenant in EncryptionContext must be a string', withContext({ tenant: undefined })],
+  ['tenant in Encrypt.EncryptionContext must be a string', withContext({ tenant: undefined })],
   ['plain object', ({ client }) => client.call('Encrypt', { EncryptionContext: new Set() })],
   ['a list and a listener', ({ client }) => client.subscribe(['hsm'])],
 ])('a mistake is refused with "%s"', async (text, call) => {

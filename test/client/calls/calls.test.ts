@@ -104,7 +104,7 @@ describe.each(['keyspan.v1.cbor', 'keyspan.v1.json'])('over %s', (subprotocol) =
     await client.call('ImportKeyMaterial', Object.freeze({ ValidTo: new Date(1_500) }));
     expect(enis[0]?.requests).toMatchObject([{ params: { ValidTo: 1.5 } }]);
     await expect(client.call('ImportKeyMaterial', { ValidTo: new Date(NaN) })).rejects.toThrow(
-      'ImportKeyMaterial.ValidTo: the date is invalid',
+      'ImportKeyMaterial.ValidTo is an invalid date',
     );
   });
 
@@ -113,7 +113,7 @@ describe.each(['keyspan.v1.cbor', 'keyspan.v1.json'])('over %s', (subprotocol) =
     const TagValue = subprotocol.endsWith('json') ? 1n : new Set();
     const Tags: object[] = [{ TagValue: 'fine' }, { TagValue }];
     await expect(client.call('TagResource', { Tags })).rejects.toThrow(
-      'TagResource.Tags.1.TagValue: ',
+      'TagResource.Tags.1.TagValue cannot be sent',
     );
     Tags[1] = Tags;
     await expect(client.call('TagResource', { Tags })).rejects.toThrow('TagResource.Tags.1');

@@ -46,7 +46,7 @@ export class Arguments {
     context: this.context,
     approval: { data: Buffer.from('original') },
   };
-  readonly kmsRequest = { Arn: 'arn', KeyId: 'original', Plaintext: this.request.data };
+  readonly kmsRequest = { KeyId: 'original', Plaintext: this.request.data };
   readonly login = { username: 'alice', password: 'original' };
   readonly settings = { keyId: 'original', context: this.context };
   readonly subscription = {};
@@ -56,6 +56,13 @@ export class Arguments {
 
   constructor(options: { timeoutMs?: number }) {
     this.options = { ...options };
+  }
+
+  /** Removes the fields that an action would refuse. */
+  fitKmsRequest(fields: object): object {
+    for (const name of Object.keys(this.kmsRequest))
+      if (!(name in fields)) Reflect.deleteProperty(this.kmsRequest, name);
+    return this.kmsRequest;
   }
 
   tamper(): void {
@@ -89,15 +96,16 @@ function group(
 
 const request = (_: World, args: Arguments): unknown[] => [args.request];
 /** One function builds all of these methods, so the table takes them from the actions. */
-const KMS_METHODS = Object.keys(KMS_SCHEMAS)
-  .map((action) => action.replace(/^./, (first) => first.toLowerCase()))
-  .join(' ');
+const KMS_METHODS = Object.entries(KMS_SCHEMAS).flatMap(([action, schema]) => {
+  const name = action.replace(/^./, (first) => first.toLowerCase());
+  return Object.entries(group('kms', name, (_, args) => [args.fitKmsRequest(schema.request)]));
+});
 
 /** The methods that accept `timeoutMs`. */
 export const WITH_OPTIONS: Record<string, Method> = {
   ...group('client', 'call', (_, args) => ['Encrypt', args.request]),
   ...group('client', 'users hsmInfo', () => [undefined]),
-  ...group('kms', KMS_METHODS, (_, args) => [args.kmsRequest]),
+  ...Object.fromEntries(KMS_METHODS),
   ...group('session', 'find generateKey generateKeyPair importKey wrapKey unwrapKey', request),
   ...group('session', 'sign verify setAttribute share unshare', request),
   ...group('session', 'createUser deleteUser changePassword changeMfa changeQuorum', request),
@@ -142,6 +150,7 @@ export const NOT_CALLS = {
   'client.close': 'leads to the state "closed"',
   'client.dispose': 'calls close',
   'client.endpoint': 'sends nothing',
+  'client.readiness': 'sends nothing',
   'session.dispose': 'calls logout',
   'KeyspanClient.connect': 'comes before any state, and has tests of its own',
   'HsmSession.open': 'is client.session',
