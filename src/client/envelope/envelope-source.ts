@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { isAnyArrayBuffer } from 'node:util/types';
+import { unlessAborted } from '../../core/tasks/abortable.js';
 import { readBytes, usageError } from '../calls/arguments.js';
 import { copyBytes } from '../calls/own-memory.js';
 
@@ -44,7 +45,7 @@ function take(source: object): void {
   taken.add(source);
 }
 
-export class OwnedSource implements AsyncIterable<Uint8Array> {
+export class OwnedSource {
   readonly #reader: Reader;
   readonly #first: ReturnType<Reader['next']>;
   #hasEnded = false;
@@ -60,9 +61,13 @@ export class OwnedSource implements AsyncIterable<Uint8Array> {
     this.#first.catch(ignore);
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+  /** @param signal ends a pending read, which a released source may report as its regular end */
+  async *read(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let bytes = 0;
-    for (let read = await this.#first; !read.done; read = await this.#reader.next()) {
+    for (let pending = this.#first; ; pending = this.#reader.next()) {
+      const read = await unlessAborted(pending, signal);
+      signal.throwIfAborted();
+      if (read.done) break;
       const chunk = readBytes('Each chunk of the source', read.value);
       bytes += chunk.length;
       yield chunk;
@@ -137,8 +142,11 @@ function readNodeStream(stream: Readable): Reader {
       first = undefined;
       return read;
     },
-    // a request's iterator leaves the connection open, so that the server can still respond
-    close: () => (isServerRequest(stream) ? iterator.return?.() : stream.destroy()),
+    close() {
+      // as in `pipeline`, a request leaves its connection open, so that the server can respond
+      if (isServerRequest(stream)) Reflect.set(stream, 'socket', null);
+      stream.destroy();
+    },
     requireComplete(bytes) {
       if (emittedBytes > bytes) throw secondReader();
       if ('rstCode' in stream && stream.rstCode)

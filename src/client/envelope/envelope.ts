@@ -8,6 +8,7 @@ import {
 } from '../../core/streams/chunked-gcm.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { unlessAborted } from '../../core/tasks/abortable.js';
 import { readContext, requireKnownOptions, usageError } from '../calls/arguments.js';
 import { joinBytes } from '../calls/own-memory.js';
 import {
@@ -21,7 +22,8 @@ import {
   parseContext,
   type EnvelopeHeader,
 } from './envelope-header.js';
-import { OwnedSource, type ByteSource } from './envelope-source.js';
+import { convertStream } from './envelope-output.js';
+import type { ByteSource } from './envelope-source.js';
 import type { EncryptionContext, KmsActions } from '../kms-actions.js';
 import { ServiceError } from '../service-error.js';
 
@@ -32,6 +34,8 @@ export interface EncryptOptions {
   readonly keyId: string;
   /** is stored unencrypted in the file */
   readonly context?: EncryptionContext | ReadonlyMap<string, string> | undefined;
+  /** aborting it destroys the source, and fails the call with its reason */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** What you require of a file. */
@@ -40,11 +44,14 @@ export interface DecryptOptions {
   readonly keyId?: string | undefined;
   /** the file's encryption context must include each of these pairs */
   readonly context?: EncryptionContext | ReadonlyMap<string, string> | undefined;
+  /** aborting it destroys the source, and fails the call with its reason */
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface Settings {
   readonly keyId: string | undefined;
   readonly context: EncryptionContext;
+  readonly signal: AbortSignal | undefined;
 }
 
 /**
@@ -52,32 +59,34 @@ interface Settings {
  * with `pipeline`, the call owns `source`: it begins to read at once, and destroys the source if it
  * fails or you stop reading the output. To try again, open the data again.
  * @throws KeyspanError (KeyspanUsage) if `source` was used before, has another reader or yields
- * text. Also throws any error from the source or from GenerateDataKey
+ * text. Also throws any error from the source or from GenerateDataKey, and the reason of an aborted
+ * `signal`
  */
 export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: ByteSource,
   options: EncryptOptions,
 ): AsyncGenerator<Uint8Array> {
-  return convertStream(source, (plaintext) => {
-    const { keyId, context } = readSettings('encryption', options);
+  return convertStream(source, () => {
+    const { keyId, context, signal } = readSettings('encryption', options);
     requireKms(kms.generateDataKey);
     if (keyId === undefined) throw usageError('Encryption needs the option keyId.');
-    return encryptUnderNewKey(kms, plaintext, keyId, context);
+    const request = { keyId, context };
+    return {
+      signal,
+      run: (plaintext, ended) => encryptUnderNewKey(kms, plaintext, request, ended),
+    };
   });
 }
 
 async function* encryptUnderNewKey(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: AsyncIterable<Uint8Array>,
-  keyId: string,
-  context: EncryptionContext,
+  { keyId, context }: { readonly keyId: string; readonly context: EncryptionContext },
+  signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const answer = await kms.generateDataKey({
-    KeyId: keyId,
-    KeySpec: 'AES_256',
-    ...contextField(context),
-  });
+  const request = { KeyId: keyId, KeySpec: 'AES_256', ...contextField(context) } as const;
+  const answer = await waitForKey(kms.generateDataKey(request, { signal }), signal);
   try {
     const header = { encryptedDataKey: answer.CiphertextBlob, context };
     yield* sealEnvelope(source, header, answer.Plaintext);
@@ -91,17 +100,21 @@ async function* encryptUnderNewKey(
  * plaintext until the stream has ended without an error, because truncation is detected only at the
  * end.
  * @throws KeyspanError (KeyspanFileFormat) if the file has the wrong format or was modified. Also
- * throws any error from the source or from Decrypt
+ * throws any error from the source or from Decrypt, and the reason of an aborted `signal`
  */
 export function decryptStream(
   kms: Pick<KmsActions, 'decrypt'>,
   source: ByteSource,
   options: DecryptOptions = {},
 ): AsyncGenerator<Uint8Array> {
-  return convertStream(source, (file) => {
+  return convertStream(source, () => {
     const settings = readSettings('decryption', options);
     requireKms(kms.decrypt);
-    return openEnvelope(file, (header) => decryptDataKey(kms, header, settings));
+    return {
+      signal: settings.signal,
+      run: (file, ended) =>
+        openEnvelope(file, (header) => decryptDataKey(kms, header, settings, ended)),
+    };
   });
 }
 
@@ -113,13 +126,15 @@ async function decryptDataKey(
   kms: Pick<KmsActions, 'decrypt'>,
   header: EnvelopeHeader,
   { keyId, context }: Settings,
+  signal: AbortSignal,
 ): Promise<Uint8Array> {
+  const request = {
+    CiphertextBlob: header.encryptedDataKey,
+    ...contextField({ ...header.context, ...context }),
+    ...(keyId === undefined ? {} : { KeyId: keyId }),
+  };
   try {
-    const answer = await kms.decrypt({
-      CiphertextBlob: header.encryptedDataKey,
-      ...contextField({ ...header.context, ...context }),
-      ...(keyId === undefined ? {} : { KeyId: keyId }),
-    });
+    const answer = await waitForKey(kms.decrypt(request, { signal }), signal);
     return answer.Plaintext;
   } catch (error) {
     const isInvalid = error instanceof ServiceError && error.code === 'InvalidCiphertextException';
@@ -131,41 +146,31 @@ async function decryptDataKey(
   }
 }
 
+/** A wrapper around `client.kms` may drop the signal, so a key can still arrive after an abort. */
+async function waitForKey<Answer extends { readonly Plaintext: Uint8Array }>(
+  call: Promise<Answer>,
+  signal: AbortSignal,
+): Promise<Answer> {
+  const answer = Promise.resolve(call);
+  try {
+    return await unlessAborted(answer, signal);
+  } catch (error) {
+    answer.then(({ Plaintext }) => wipe(Plaintext)).catch(() => undefined);
+    throw error;
+  }
+}
+
 function requireKms(method: unknown): void {
   if (typeof method !== 'function') throw usageError('The first argument must be client.kms.');
 }
 
 /** Copies the options, because a stream uses them later. */
 function readSettings(where: string, options: DecryptOptions): Settings {
-  requireKnownOptions(where, options, ['keyId', 'context']);
-  const { keyId, context = {} } = options;
-  return { keyId, context: readContext('context', context) };
-}
-
-/** Takes a source, and releases it however the output ends, even before its first read. */
-function convertStream(
-  source: ByteSource,
-  convert: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array> {
-  const owned = new OwnedSource(source);
-  async function* run(output: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    try {
-      // a placeholder, which is discarded below
-      yield new Uint8Array();
-      yield* output;
-    } finally {
-      owned.release();
-    }
-  }
-  try {
-    const generator = run(convert(owned));
-    // a generator that is closed before it has started would skip its `finally`
-    void generator.next();
-    return generator;
-  } catch (error) {
-    owned.release();
-    throw error;
-  }
+  requireKnownOptions(where, options, ['keyId', 'context', 'signal']);
+  const { keyId, context = {}, signal } = options;
+  if (signal !== undefined && typeof signal?.throwIfAborted !== 'function')
+    throw usageError('signal must be an AbortSignal, such as controller.signal.');
+  return { keyId, context: readContext('context', context), signal };
 }
 
 const isEmpty = (context: EncryptionContext): boolean => Object.keys(context).length === 0;
