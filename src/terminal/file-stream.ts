@@ -1,13 +1,22 @@
-import { constants, createReadStream, fstatSync, rmSync } from 'node:fs';
+import { constants, fstatSync } from 'node:fs';
 import { access, open, stat } from 'node:fs/promises';
+import { addAbortSignal } from 'node:stream';
 import { KeyspanError } from '../core/errors.js';
+import { openFileSource } from '../core/files/file-source.js';
 import { replaceWithStream, writeAll, type Chunks } from '../core/files/stream-to-file.js';
 import { toFileError, withFileAsync } from '../core/text/input-file.js';
-import { findOutput, reachesStandardOutput, standardStream } from './file-target.js';
+import {
+  findOutput,
+  reachesStandardOutput,
+  refuseOwnOutput,
+  standardStream,
+} from './file-target.js';
+import { exitOnSignals } from './interrupt.js';
 
 const READ_BYTES = 256 * 1024;
 
-export interface Input {
+/** Dispose of it, because after a failure a pending read would keep the command from ending. */
+export interface Input extends Disposable {
   readonly stream: AsyncIterable<Uint8Array>;
   /** undefined if unknown */
   readonly totalBytes: number | undefined;
@@ -16,24 +25,38 @@ export interface Input {
 /** The name of an input as shown in messages. */
 export const inputName = (file: string): string => (file === '-' ? 'standard input' : file);
 
-/** Opens a file, or standard input for `-`. */
-export async function openInput(file: string): Promise<Input> {
+/**
+ * Opens a file, or standard input for `-`.
+ * @param output the command's output file, if it has one
+ * @throws FileError; KeyspanError KeyspanUsage
+ */
+export async function openInput(file: string, output?: string): Promise<Input> {
+  const name = inputName(file);
+  const found = file === '-' ? fstatSync(0) : await withFileAsync(file, 'read', () => stat(file));
+  // Node.js would make an empty stream of standard input
+  if (found.isDirectory()) throw new KeyspanError('KeyspanUsage', `${name} is a directory`);
+  refuseOwnOutput(found, name, output);
   if (file === '-') {
-    // Node.js would make an empty stream of it
-    if (fstatSync(0).isDirectory())
-      throw new KeyspanError('KeyspanUsage', 'standard input is a directory');
-    return { stream: process.stdin as AsyncIterable<Uint8Array>, totalBytes: undefined };
+    return {
+      stream: process.stdin as AsyncIterable<Uint8Array>,
+      totalBytes: undefined,
+      [Symbol.dispose]: () => void process.stdin.destroy(),
+    };
   }
-  const found = await withFileAsync(file, 'read', () => stat(file));
-  if (found.isDirectory()) throw new KeyspanError('KeyspanUsage', `${file} is a directory`);
   await withFileAsync(file, 'read', () => access(file, constants.R_OK));
-  return { stream: read(file), totalBytes: found.isFile() ? found.size : undefined };
+  const closing = new AbortController();
+  return {
+    stream: read(file, closing.signal),
+    totalBytes: found.isFile() ? found.size : undefined,
+    [Symbol.dispose]: () => closing.abort(),
+  };
 }
 
 /** Opens the file lazily on the first read, so that an unused stream holds no file descriptor. */
-async function* read(file: string): AsyncGenerator<Uint8Array> {
+async function* read(file: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   try {
-    yield* createReadStream(file, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
+    const stream = openFileSource(file, { chunkBytes: READ_BYTES });
+    yield* addAbortSignal(signal, stream) as AsyncIterable<Uint8Array>;
   } catch (error) {
     throw toFileError(error, file, 'read') ?? error;
   }
@@ -49,15 +72,17 @@ export function refuseTerminal(output: string | undefined, what: string): void {
 }
 
 /**
- * Writes a stream to its destination. A file appears completely or not at all. Descriptors,
+ * Writes a stream to its destination. A file changes only when all data has arrived. Descriptors,
  * pipes and devices get the data as it comes.
  * @returns the number of bytes written
  */
 export async function writeOutput(source: Chunks, output: string | undefined): Promise<number> {
   if (output === undefined) return await writeStandard(source, process.stdout);
-  const target = findOutput(output);
-  if (target.kind === 'file')
-    return await replaceWithStream(source, { ...target, name: output }, removeOnSignal);
+  const target = findOutput(output, { isSecret: true });
+  if (target.kind === 'file') {
+    using _exiting = exitOnSignals();
+    return await replaceWithStream(source, { path: target.path, name: output });
+  }
   if (target.kind === 'descriptor') {
     const standard = standardStream(target.fd);
     return await (standard ? writeStandard(source, standard) : writeAll(source, target.fd, output));
@@ -79,19 +104,4 @@ async function writeStandard(source: Chunks, stream: NodeJS.WriteStream): Promis
     });
   }
   return bytes;
-}
-
-/** Removes the partial file on Ctrl-C and other signals. */
-function removeOnSignal(path: string): Disposable {
-  const numbers = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
-  const leave = (signal: NodeJS.Signals): void => {
-    rmSync(path, { force: true });
-    process.exit(128 + (numbers[signal as keyof typeof numbers] ?? 0));
-  };
-  for (const signal of Object.keys(numbers)) process.once(signal, leave);
-  return {
-    [Symbol.dispose]() {
-      for (const signal of Object.keys(numbers)) process.off(signal, leave);
-    },
-  };
 }

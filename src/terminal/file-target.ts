@@ -1,6 +1,5 @@
 import {
   closeSync,
-  fchmodSync,
   fstatSync,
   lstatSync,
   openSync,
@@ -13,6 +12,7 @@ import {
 } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
+import { writePrivately } from '../core/files/in-place-file.js';
 import { findTarget, type FileTarget } from '../core/files/path-target.js';
 import { FileError, withFile } from '../core/text/input-file.js';
 import { printable } from '../core/text/printable-text.js';
@@ -26,9 +26,12 @@ const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.ino ===
  * Like `findTarget`, but for an output path.
  * @throws FileError
  */
-export function findOutput(given: string): Exclude<FileTarget, { kind: 'folder' }> {
+export function findOutput(
+  given: string,
+  { isSecret = false } = {},
+): Exclude<FileTarget, { kind: 'folder' }> {
   if (given === STANDARD_OUTPUT) return { kind: 'descriptor', fd: 1 };
-  const target = withFile(given, 'written', () => findTarget(given));
+  const target = withFile(given, 'written', () => findTarget(given, { isSecret }));
   if (target.kind === 'folder') throw new FileError(given, 'written', 'EISDIR');
   if (target.kind === 'stream' && isOwnPipe(target.path)) {
     throw new FileError(given, 'written', 'EBADF');
@@ -73,7 +76,7 @@ export const standardStream = (fd: number): NodeJS.WriteStream | undefined =>
 
 /**
  * Writes a short output. A regular file is overwritten in place; anything else is appended to.
- * @param options.isPrivate only this user may read a regular file, even one that existed
+ * @param options.isPrivate only its owner may read a regular file, even one that existed
  * @throws FileError
  */
 export function writeOutputFile(
@@ -81,23 +84,14 @@ export function writeOutputFile(
   content: string | Uint8Array,
   { isPrivate = false, mode = 0o666 }: { isPrivate?: boolean; mode?: number } = {},
 ): void {
-  const target = findOutput(path);
+  const target = findOutput(path, { isSecret: isPrivate });
   withFile(path, 'written', () => {
     if (target.kind === 'descriptor') {
       const standard = standardStream(target.fd);
       return standard ? void standard.write(content) : writeFileSync(target.fd, content);
     }
-    const file = openSync(
-      target.path,
-      target.kind === 'file' ? 'w' : 'a',
-      isPrivate ? 0o600 : mode,
-    );
-    try {
-      if (isPrivate && target.kind === 'file') fchmodSync(file, 0o600);
-      writeFileSync(file, content);
-    } finally {
-      closeSync(file);
-    }
+    if (isPrivate && target.kind === 'file') return writePrivately(target.path, content);
+    writeFileSync(target.path, content, { flag: target.kind === 'file' ? 'w' : 'a', mode });
   });
 }
 
@@ -109,7 +103,7 @@ export function requireWritableOutput(path: string): void {
   const target = findOutput(path);
   if (target.kind !== 'file') return;
   // only an attempt is reliable, because access(2) lets root write almost anywhere
-  const isNew = target.mode === undefined;
+  const isNew = !target.exists;
   withFile(path, 'written', () => {
     closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
     if (isNew) rmSync(target.path);
@@ -137,6 +131,26 @@ export function requireDistinct(
     }
     written.push(file);
   }
+}
+
+/**
+ * Refuses a regular file that is also standard output, or the descriptor that `output` names. The
+ * command would read its own output, or a file that the shell has emptied. A path as `output` may
+ * be the input, because it is replaced only at the end.
+ * @throws KeyspanError KeyspanUsage
+ */
+export function refuseOwnOutput(input: Stats, name: string, output?: string): void {
+  if (!input.isFile()) return;
+  const written = [tryOr(() => fstatSync(1), undefined)];
+  if (output !== undefined && tryOr(() => findTarget(output).kind, undefined) !== 'file')
+    written.push(tryOr(() => statSync(output), undefined));
+  if (!written.some((file) => file && isSameFile(file, input))) return;
+  const state =
+    input.size === 0
+      ? 'It is empty: with >, the shell empties a file before the command starts.'
+      : 'Nothing was written.';
+  const message = `${printable(name)} is also the output. ${state} Send the output to another file.`;
+  throw new KeyspanError('KeyspanUsage', message);
 }
 
 /** The same for all names of a file, including hard links, and even before the file exists. */

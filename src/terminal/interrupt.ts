@@ -1,3 +1,4 @@
+import { constants } from 'node:os';
 import { note } from './output.js';
 
 /** Until it is disposed, Ctrl-C prints what is left behind, and then ends the process. */
@@ -8,6 +9,19 @@ export function explainInterrupt(message: string): Disposable {
   };
   process.once('SIGINT', leave);
   return { [Symbol.dispose]: () => void process.off('SIGINT', leave) };
+}
+
+const FATAL_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+
+/** Until it is disposed, a signal ends the process with `exit`, whose listeners then clean up. */
+export function exitOnSignals(): Disposable {
+  const leave = (signal: NodeJS.Signals): void => process.exit(128 + constants.signals[signal]);
+  for (const signal of FATAL_SIGNALS) process.on(signal, leave);
+  return {
+    [Symbol.dispose]() {
+      for (const signal of FATAL_SIGNALS) process.off(signal, leave);
+    },
+  };
 }
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;

@@ -165,7 +165,7 @@ function printWithWarning(options: SharedOptions, backup: BackupStatus, text: st
 
 /** The regular file that the daemon replaces; undefined for output that this process writes. */
 function findExportPath(out: string): string | undefined {
-  const target = findOutput(out);
+  const target = findOutput(out, { isSecret: true });
   return target.kind === 'file' ? target.path : undefined;
 }
 

@@ -53,7 +53,8 @@ export async function readMaterialFile(path: string): Promise<MaterialFile> {
   }
   const name = inputName(path);
   const max = LIMITS.certificate_file_max_bytes;
-  const reader = new ByteReader((await openInput(path)).stream);
+  using input = await openInput(path);
+  const reader = new ByteReader(input.stream);
   try {
     const bytes = await reader.read(max + 1);
     if (bytes.length <= max) return { name, bytes };

@@ -74,14 +74,9 @@ export async function withKms<T>(
  * @throws any error from `openInput` or `withKms`
  */
 export async function sendFile<T>(
-  options: RegionOptions & { readonly file: string },
+  options: RegionOptions & { readonly file: string; readonly output?: string | undefined },
   work: (kms: KmsActions, content: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
-  const input = await openInput(options.file);
-  try {
-    return await withKms(options, (kms) => work(kms, withProgress(input.stream, input.totalBytes)));
-  } finally {
-    // after a failure, a pending read would keep the command from ending
-    if (options.file === '-') process.stdin.destroy();
-  }
+  using input = await openInput(options.file, options.output);
+  return await withKms(options, (kms) => work(kms, withProgress(input.stream, input.totalBytes)));
 }

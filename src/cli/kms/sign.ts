@@ -14,6 +14,7 @@ import {
   refuseTerminal,
   writeOutput,
 } from '../../terminal/file-stream.js';
+import { requireDistinct } from '../../terminal/file-target.js';
 import { sendFile } from './kms-connection.js';
 import { readSignedFile, type SignedFileOptions } from './signed-file.js';
 
@@ -60,7 +61,9 @@ const algorithm = (): Option =>
 async function sign(options: SignOptions): Promise<number> {
   const { out } = options;
   refuseTerminal(out, 'a signature');
-  const { KeyId, Signature, SigningAlgorithm } = await sendFile(options, async (kms, content) =>
+  requireDistinct([out], [options.file === '-' ? '/dev/stdin' : options.file]);
+  const files = { ...options, output: out };
+  const { KeyId, Signature, SigningAlgorithm } = await sendFile(files, async (kms, content) =>
     kms.sign(await readSignedFile(kms, content, options)),
   );
   await writeOutput([Signature], out);

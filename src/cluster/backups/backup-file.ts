@@ -110,27 +110,74 @@ export async function removeBackupFile(path: string): Promise<void> {
   await rm(path, { force: true });
 }
 
-/** Writes a backup in pieces. The file appears at its path only when it is complete. */
-export class BackupWriter implements AsyncDisposable {
-  readonly #path: string;
-  readonly #file: FileHandle;
+/** Turns a backup into the bytes of its file, piece by piece. */
+class BackupEncoder {
   readonly #sealing: Sealing;
   readonly #salt: Uint8Array;
   #pieces = 0;
   #keys = 0;
   #waiting: BackupEntry[] = [];
+
+  constructor(sealing: Sealing, salt: Uint8Array) {
+    this.#sealing = sealing;
+    this.#salt = salt;
+  }
+
+  start(what: BackupHead): Buffer {
+    return Buffer.concat([MAGIC, this.#salt, this.#seal({ piece: 'head', ...what })]);
+  }
+
+  *add(more: readonly BackupEntry[]): Generator<Buffer> {
+    this.#waiting.push(...more);
+    while (this.#waiting.length >= KEYS_PER_PIECE) yield this.#sealKeys();
+  }
+
+  *finish(): Generator<Buffer> {
+    while (this.#waiting.length > 0) yield this.#sealKeys();
+    yield this.#seal({ piece: 'end', keys: this.#keys });
+  }
+
+  #sealKeys(): Buffer {
+    const some = this.#waiting.splice(0, KEYS_PER_PIECE);
+    this.#keys += some.length;
+    const packed = some.map((one) => ({ ...one, entry: encodeLedgerEntry(one.entry) }));
+    return this.#seal({ piece: 'keys', keys: packed });
+  }
+
+  #seal(piece: object): Buffer {
+    const { sealer, name: of } = this.#sealing;
+    const place = pieceName(of, this.#salt, this.#pieces);
+    const sealed = sealer.seal(encodeCborItem(piece), place);
+    this.#pieces += 1;
+    const length = Buffer.alloc(LENGTH_BYTES);
+    length.writeUInt32BE(sealed.length);
+    return Buffer.concat([length, sealed]);
+  }
+}
+
+/** The bytes of a complete backup's file. */
+export function* encodeContent(
+  content: BackupContent,
+  sealing: Sealing,
+  salt: Uint8Array,
+): Generator<Buffer> {
+  const encoder = new BackupEncoder(sealing, salt);
+  yield encoder.start(content.head);
+  yield* encoder.add([...content.keys.values()]);
+  yield* encoder.finish();
+}
+
+/** Writes a backup in pieces. The file appears at its path only when it is complete. */
+export class BackupWriter implements AsyncDisposable {
+  readonly #path: string;
+  readonly #file: FileHandle;
+  readonly #encoder: BackupEncoder;
   #isDone = false;
 
-  private constructor(parts: {
-    path: string;
-    file: FileHandle;
-    sealing: Sealing;
-    salt: Uint8Array;
-  }) {
-    this.#path = parts.path;
-    this.#file = parts.file;
-    this.#sealing = parts.sealing;
-    this.#salt = parts.salt;
+  private constructor(path: string, file: FileHandle, encoder: BackupEncoder) {
+    this.#path = path;
+    this.#file = file;
+    this.#encoder = encoder;
   }
 
   /** @param salt the salt for deriving a key from a passphrase; zeros if there is no passphrase */
@@ -142,10 +189,10 @@ export class BackupWriter implements AsyncDisposable {
   ): Promise<BackupWriter> {
     requireHomeInPlace();
     const file = await open(getDraftPath(path), 'w', 0o600);
-    const writer = new BackupWriter({ path, file, sealing, salt });
+    const encoder = new BackupEncoder(sealing, salt);
+    const writer = new BackupWriter(path, file, encoder);
     try {
-      await file.writeFile(Buffer.concat([MAGIC, salt]));
-      await writer.#append({ piece: 'head', ...what });
+      await file.writeFile(encoder.start(what));
       return writer;
     } catch (error) {
       await writer[Symbol.asyncDispose]();
@@ -154,36 +201,15 @@ export class BackupWriter implements AsyncDisposable {
   }
 
   async add(more: readonly BackupEntry[]): Promise<void> {
-    this.#waiting.push(...more);
-    while (this.#waiting.length >= KEYS_PER_PIECE) await this.#flush();
+    for (const piece of this.#encoder.add(more)) await this.#file.writeFile(piece);
   }
 
-  /** @param options `flush`: flush the file before it replaces an older one */
-  async finish({ flush = false } = {}): Promise<void> {
-    while (this.#waiting.length > 0) await this.#flush();
-    await this.#append({ piece: 'end', keys: this.#keys });
-    if (flush) await this.#file.sync();
+  async finish(): Promise<void> {
+    for (const piece of this.#encoder.finish()) await this.#file.writeFile(piece);
     await this.#file.close();
     requireHomeInPlace();
     await rename(getDraftPath(this.#path), this.#path);
     this.#isDone = true;
-  }
-
-  async #flush(): Promise<void> {
-    const some = this.#waiting.splice(0, KEYS_PER_PIECE);
-    this.#keys += some.length;
-    const packed = some.map((one) => ({ ...one, entry: encodeLedgerEntry(one.entry) }));
-    await this.#append({ piece: 'keys', keys: packed });
-  }
-
-  async #append(piece: object): Promise<void> {
-    const { sealer, name: of } = this.#sealing;
-    const place = pieceName(of, this.#salt, this.#pieces);
-    const sealed = sealer.seal(encodeCborItem(piece), place);
-    this.#pieces += 1;
-    const length = Buffer.alloc(LENGTH_BYTES);
-    length.writeUInt32BE(sealed.length);
-    await this.#file.writeFile(Buffer.concat([length, sealed]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

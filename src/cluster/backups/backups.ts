@@ -5,6 +5,8 @@ import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
+import { findTarget } from '../../core/files/path-target.js';
+import { replaceWithStream } from '../../core/files/stream-to-file.js';
 import { LIMITS } from '../../core/limits.js';
 import { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { toFileError } from '../../core/text/input-file.js';
@@ -18,6 +20,7 @@ import type { Store } from '../../store/store.js';
 import {
   BackupWriter,
   SALT_BYTES,
+  encodeContent,
   getDraftPath,
   isSealedBy,
   openBackup,
@@ -273,10 +276,10 @@ export class Backups implements AsyncDisposable {
     await this.backupKey.open(content.head.wrapped, async (wrapped) => {
       const opened = { ...content, head: { ...content.head, wrapped } };
       try {
-        await requireFile(path);
-        await writeContent(path, sealing, opened, { salt, flush: true });
+        const target = { path: findExportFile(path), name: path, isPrivate: true };
+        await replaceWithStream(encodeContent(opened, sealing, salt), target);
         // the user may be allowed to write to the folder, but not to open it
-        await flushPath(dirname(path)).catch(() => undefined);
+        await flushPath(dirname(target.path)).catch(() => undefined);
       } catch (error) {
         throw writeError(path, error);
       }
@@ -432,10 +435,10 @@ async function readExported(path: string): Promise<Buffer> {
 }
 
 /** Rejects a path that is a folder or device. An export may only replace a regular file. */
-async function requireFile(path: string): Promise<void> {
-  const found = await stat(path).catch(() => undefined);
-  if (!found || found.isFile()) return;
-  const what = found.isDirectory() ? 'it is a folder' : 'it is a device';
+function findExportFile(path: string): string {
+  const target = findTarget(path, { isSecret: true });
+  if (target.kind === 'file') return target.path;
+  const what = target.kind === 'folder' ? 'it is a folder' : 'it is a device';
   throw new KeyspanError('KeyspanUsage', `The file ${path} cannot be written: ${what}`);
 }
 
@@ -453,9 +456,8 @@ export async function writeContent(
   path: string,
   sealing: Sealing,
   { head, keys }: BackupContent,
-  { salt, flush = false }: { readonly salt?: Uint8Array; readonly flush?: boolean } = {},
 ): Promise<void> {
-  await using writer = await BackupWriter.open(path, sealing, head, salt);
+  await using writer = await BackupWriter.open(path, sealing, head);
   await writer.add([...keys.values()]);
-  await writer.finish({ flush });
+  await writer.finish();
 }

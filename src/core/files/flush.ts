@@ -3,7 +3,7 @@ import { closeSync, cpSync, fsync, fsyncSync, openSync, readdirSync } from 'node
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-const fsyncInThread = promisify(fsync);
+export const fsyncInThread = promisify(fsync);
 
 /** The path was deleted in the meantime, or its file system cannot flush a folder. */
 const HARMLESS_CODES = ['ENOENT', 'EINVAL', 'ENOTSUP'];

@@ -1,10 +1,11 @@
 import { fstatSync, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
+import { refusePlanted } from './file-access.js';
 
 /** What a path that the user gave refers to. */
 export type FileTarget =
   /** a regular file, or none yet; `path` has no symbolic links */
-  | { readonly kind: 'file'; readonly path: string; readonly mode: number | undefined }
+  | { readonly kind: 'file'; readonly path: string; readonly exists: boolean }
   /** a file or socket that this process has open; reopening it would lose its position */
   | { readonly kind: 'descriptor'; readonly fd: number }
   /** a pipe, a device or another process's open file, which must not be replaced or truncated */
@@ -16,9 +17,10 @@ const DESCRIPTOR = /^(?:\/dev|\/proc\/(\d+)(?:\/task\/\d+)?)\/fd\/(\d+)$/;
 /**
  * Follows symbolic links one by one, because `realpath` would go past /dev/fd/N to the file that
  * the shell has opened, and fails for a link to a file that does not exist yet.
- * @throws the system's error
+ * @param options.isSecret refuses what another user has planted in a shared folder
+ * @throws the system's error; KeyspanError KeyspanUsage
  */
-export function findTarget(given: string): FileTarget {
+export function findTarget(given: string, { isSecret = false } = {}): FileTarget {
   // this fails for a loop of links
   const found = statSync(given, { throwIfNoEntry: false });
   if (found?.isDirectory() || given.endsWith('/')) return { kind: 'folder' };
@@ -29,9 +31,11 @@ export function findTarget(given: string): FileTarget {
     if (fd !== undefined) {
       return Number(pid) === process.pid ? ownDescriptor(Number(fd), path) : stream(path);
     }
-    if (!lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
+    const entry = lstatSync(path, { throwIfNoEntry: false });
+    if (entry && isSecret) refusePlanted(path, entry);
+    if (!entry?.isSymbolicLink()) {
       if (found && !found.isFile()) return stream(path);
-      return { kind: 'file', path, mode: found && found.mode & 0o777 };
+      return { kind: 'file', path, exists: found !== undefined };
     }
     const link = readlinkSync(path);
     next = isAbsolute(link) ? link : `${folder}/${link}`;

@@ -2,8 +2,9 @@ import { copyFile } from 'node:fs/promises';
 import { wipe } from '../../core/bytes.js';
 import { deadlineIn } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { replaceWithStream } from '../../core/files/stream-to-file.js';
 import { LIMITS } from '../../core/limits.js';
-import { toFileError } from '../../core/text/input-file.js';
+import { readChunks, toFileError } from '../../core/text/input-file.js';
 import type { Machine } from '../machine.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import {
@@ -53,24 +54,28 @@ async function exchangeFile(
 ): Promise<object> {
   const { path } = params;
   using file = (shared as NonNullable<typeof shared>).newFile();
-  if (action === 'BackupImport') await copy(path, file.path, { path, verb: 'read' });
+  if (action === 'BackupImport') await asUsage(copyFile(path, file.path), path, 'read');
   const request = { action, params, file: file.name };
   const result = await leader.call(OPERATOR, request, eventually()).catch((error: unknown) => {
     if (!isKeyspanError(error)) throw error;
     const message = error.message.replace(new RegExp(`\\S*${file.name}`), () => path);
     throw new KeyspanError(error.code, message, { detail: error.detail });
   });
-  if (action === 'BackupExport') await copy(file.path, path, { path, verb: 'written' });
+  if (action === 'BackupExport') {
+    const target = { path, name: path, isPrivate: true };
+    await asUsage(replaceWithStream(readChunks(file.path), target), path, 'written');
+  }
   return result;
 }
 
-async function copy(
-  from: string,
-  to: string,
-  { path, verb }: { readonly path: string; readonly verb: 'read' | 'written' },
+/** Reports a failure of the user's file as the user's mistake. */
+async function asUsage(
+  copying: Promise<unknown>,
+  path: string,
+  verb: 'read' | 'written',
 ): Promise<void> {
   try {
-    await copyFile(from, to);
+    await copying;
   } catch (cause) {
     const message = toFileError(cause, path, verb)?.message;
     throw message === undefined ? cause : new KeyspanError('KeyspanUsage', message, { cause });

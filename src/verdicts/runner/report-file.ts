@@ -33,7 +33,7 @@ export function clearReports(
   const given = [report, junit].filter((path) => path !== undefined);
   for (const path of given) requireWritableOutput(path);
   const kept = baseline === undefined ? undefined : tryOr(() => findTarget(baseline), undefined);
-  for (const target of given.map(findOutput)) {
+  for (const target of given.map((path) => findOutput(path))) {
     if (target.kind !== 'file' || (kept?.kind === 'file' && kept.path === target.path)) continue;
     try {
       rmSync(target.path, { force: true });

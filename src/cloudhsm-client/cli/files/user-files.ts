@@ -1,11 +1,12 @@
+import { statSync } from 'node:fs';
 import { parseBase64 } from '../../../core/bytes.js';
-import { readChunks } from '../../../core/text/input-file.js';
+import { readChunks, withFile } from '../../../core/text/input-file.js';
 import { looksLikeFileName } from '../../../core/text/typed-paths.js';
-import { writeOutputFile } from '../../../terminal/file-target.js';
+import { refuseOwnOutput, writeOutputFile } from '../../../terminal/file-target.js';
 import { usageError } from '../context.js';
 
 /**
- * Writes a file that only this user can read, replacing its content.
+ * Writes a file that only its owner can read, replacing its content.
  * @throws FileError
  */
 export function writePrivateFile(path: string, content: string | Uint8Array): void {
@@ -29,7 +30,11 @@ export function readDataChunks(
   if ((data === undefined) === (dataPath === undefined)) {
     throw usageError(`Give either ${name} or ${name}-path`);
   }
-  if (dataPath !== undefined) return readChunks(dataPath);
+  if (dataPath !== undefined) {
+    const found = withFile(dataPath, 'read', () => statSync(dataPath));
+    refuseOwnOutput(found, dataPath);
+    return readChunks(dataPath);
+  }
   const bytes = parseBase64((data ?? '').replaceAll(/\s/g, ''));
   if (bytes) return [bytes];
   const advice = looksLikeFileName(data ?? '') ? `. For a file, use ${name}-path` : '';
