@@ -149,7 +149,8 @@ export function refuseOwnOutput(input: Stats, name: string, output?: string): vo
     input.size === 0
       ? 'It is empty: with >, the shell empties a file before the command starts.'
       : 'Nothing was written.';
-  const message = `${printable(name)} is also the output. ${state} Send the output to another file.`;
+  const advice = 'Send the output to another file.';
+  const message = `${printable(name)} is also the output. ${state} ${advice}`;
   throw new KeyspanError('KeyspanUsage', message);
 }
 

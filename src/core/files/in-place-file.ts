@@ -75,7 +75,7 @@ export function openForCopy(path: string, expected: Stats): OpenFile {
   }
 }
 
-/** Replaces the content of an open file. Each step is synchronous, so an exit can finish the copy. */
+/** Replaces an open file's content. Each step is synchronous, so an exit can finish the copy. */
 export class InPlaceCopy {
   readonly #from: number;
   readonly #to: number;

@@ -1,4 +1,4 @@
-// These go through the bundled `decryptFile` in a process of its own, which can exit or change user.
+// These call the bundled `decryptFile` in a process of its own, which can exit or change user.
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
@@ -25,7 +25,8 @@ interface Script {
   readonly meanwhile?: string;
 }
 
-const AS_ALICE = `process.setgroups([${TEAM}]); process.setgid(${ALICE}); process.setuid(${ALICE});`;
+const AS_ALICE = `process.setgroups([${TEAM}]);
+  process.setgid(${ALICE}); process.setuid(${ALICE});`;
 
 function prepare(folderMode = 0o777) {
   const root = temporaryDirectory();
