@@ -23,3 +23,11 @@
     test: { projects: [{ extends: true }, { test: { name: 'unit' } }] } }
   failure: do not get Keyspan
   upgrading: an inline project gets the root's Keyspan plugin
+- file: test/manual/ci-page.slow.test.ts
+  test: a program > using node:test fails for a fault that never fired, if the test has passed
+  failure: kms:Sign in passes never fired
+  upgrading: a checkout need Node.js 26
+- file: test/verdicts/drill/drill.slow.test.ts
+  test: the service of the tutorial fails the drill, and passes once it reconnects
+  failure: rows have this cause
+  upgrading: Rows with one cause share a block

@@ -22,7 +22,20 @@ const FOR_TESTS = ['test', 'src', 'scripts', 'package.json', 'tsconfig.json', 'v
 /** The release's tests get today's compilers and interpreters, as a user who upgrades does. */
 const TOOLCHAINS = [
   'test/support/runner/declared-programs.ts',
-  ...['current-python', 'go', 'machine-path'].map((name) => `test/support/programs/${name}.ts`),
+  ...['current-python', 'go', 'java', 'machine-path'].map(
+    (name) => `test/support/programs/${name}.ts`,
+  ),
+];
+
+/**
+ * The versions that the changelog tells a user to raise, in the release's projects and tests.
+ * @type {[RegExp, string][]}
+ */
+const RAISED_VERSIONS = [
+  [/(?<=python=|PYTHON = ')3\.12/g, '3.15'],
+  [/(?<=\bgo |\\ngo )1\.19\b/g, '1.27'],
+  [/(?<=junit-jupiter(?::|<\/artifactId>\s*<version>))5[\d.]+/g, '6.1.3'],
+  [/(?<=nodeMajor: )22/g, 'undefined'],
 ];
 
 /** Without their times, the copied sources would look newer than the build. */
@@ -60,6 +73,17 @@ function raiseVersion({ today, release, version }) {
   for (const path of [join(today, 'README.md'), ...files]) {
     // this encoding keeps every byte
     writeFileSync(path, readFileSync(path, 'latin1').replaceAll(old, version), 'latin1');
+  }
+}
+
+/** @param {Stage} stage */
+function raiseToolchains({ today, released }) {
+  const folders = ['docs', 'examples', 'test/kits'].map((folder) => join(today, folder));
+  const tests = ['test/kits', 'test/examples'].map((folder) => join(released, folder));
+  for (const path of [...folders, ...tests].flatMap(listFiles)) {
+    let text = readFileSync(path, 'latin1');
+    for (const [old, raised] of RAISED_VERSIONS) text = text.replaceAll(old, raised);
+    writeFileSync(path, text, 'latin1');
   }
 }
 
@@ -122,6 +146,7 @@ function compileRelease(stage) {
 export function assembleStage(stage) {
   const modules = join(stage.checkout, 'node_modules');
   raiseVersion(stage);
+  raiseToolchains(stage);
   copyCheckout(stage);
   symlinkSync(modules, join(stage.today, 'node_modules'));
   // one folder higher, so that the caches of the release's vitest end with the stage

@@ -246,7 +246,7 @@ describe('a program', () => {
       test('fails', () => inject('kms:Verify').then(() => Promise.reject(new Error('its own'))));`;
     writeFileSync(join(project, 'faults.test.mjs'), body);
     const output = await outputIn(project, ['node', 'faults.test.mjs'], ONE_HSM).catch(String);
-    expect(output).toMatch(/kms:Sign in passes never fired[^]*its own[^]*fail 2\n.*\n.*skipped 1/);
+    expect(output).toMatch(/fail 2\n.*\n.*skipped 1[^]*kms:Sign in passes never fired[^]*its own/);
     expect(output).not.toContain('kms:Verify');
   });
 

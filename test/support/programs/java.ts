@@ -11,8 +11,11 @@ import {
 import { join } from 'node:path';
 import { packageFile } from '../../../src/core/package-file.js';
 
-/** Test programs exit before Java's optimizing compiler or parallel garbage collector pays off. */
-const OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto';
+/**
+ * Test programs exit before Java's optimizing compiler or parallel garbage collector pays off. Java
+ * would write to the standard output that the class data archive has other modules.
+ */
+const OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto -Xlog:cds=off';
 /** `java Some.java` first compiles this program, which loads a thousand classes. */
 const PROGRAM = `
 public class Some {
