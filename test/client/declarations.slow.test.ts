@@ -147,7 +147,8 @@ const PROGRAMS = {
 };
 
 /** Passes results to the next action, and to the web's APIs. */
-const RESULTS = `import { joinTokens, type HsmSession, type KeyspanClient } from 'keyspan';
+const RESULTS = `import { decryptStream, encryptStream, joinTokens } from 'keyspan';
+  import type { HsmSession, KeyspanClient } from 'keyspan';
   export async function passOn(client: KeyspanClient, session: HsmSession, Message: Buffer) {
     const { kms, readiness } = client;
     const key = await kms.createKey();
@@ -169,6 +170,8 @@ const RESULTS = `import { joinTokens, type HsmSession, type KeyspanClient } from
     const signature = await session.sign({ key: '', mechanism: { name: 'ecdsa' }, data: Message });
     new Blob([signed.Signature, await kms.generateRandom(8), wrapped.data, signature]);
     new Blob([joinTokens(tokens), ...tokens.map(({ token }) => token)]);
+    const encrypted = encryptStream(kms, [Message], { keyId: key.KeyId });
+    for await (const chunk of decryptStream(kms, encrypted)) new Blob([chunk]);
     return readiness.isReady ? readiness.endpoint : readiness.reason;
   }
 `;

@@ -1,18 +1,20 @@
 import { OwnedSource, type ByteSource } from './envelope-source.js';
 
+type Chunk = Uint8Array<ArrayBuffer>;
+
 /** An encryption or a decryption whose arguments have been checked. */
 interface Conversion {
   /** the caller's signal */
   readonly signal: AbortSignal | undefined;
   /** @param ended aborts if the output ends early, and must interrupt each wait */
-  run(source: AsyncIterable<Uint8Array>, ended: AbortSignal): AsyncGenerator<Uint8Array>;
+  run(source: AsyncIterable<Uint8Array>, ended: AbortSignal): AsyncGenerator<Chunk>;
 }
 
 /** Takes a source, and releases it however the output ends, even if `prepare` throws. */
 export function convertStream(
   source: ByteSource,
   prepare: () => Conversion,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Chunk> {
   const owned = new OwnedSource(source);
   try {
     return new Output(owned, prepare());
@@ -31,11 +33,11 @@ const closedEarly = (): Error =>
  * A generator function would not do, because its `return` waits for a pending `next`. A read that
  * is cut short always fails, so that no reader takes a part of the output for the whole.
  */
-class Output implements AsyncGenerator<Uint8Array> {
+class Output implements AsyncGenerator<Chunk> {
   readonly #source: OwnedSource;
   readonly #signal: AbortSignal | undefined;
   readonly #ended = new AbortController();
-  readonly #chunks: AsyncGenerator<Uint8Array>;
+  readonly #chunks: AsyncGenerator<Chunk>;
   /** the consumer has stopped before any abort, so further reads report the end */
   #isClosed = false;
 
@@ -47,7 +49,7 @@ class Output implements AsyncGenerator<Uint8Array> {
     else this.#signal?.addEventListener('abort', this.#abort);
   }
 
-  async next(): Promise<IteratorResult<Uint8Array>> {
+  async next(): Promise<IteratorResult<Chunk>> {
     if (this.#isClosed) return { done: true, value: undefined };
     try {
       const result = await this.#chunks.next();
@@ -61,7 +63,7 @@ class Output implements AsyncGenerator<Uint8Array> {
     }
   }
 
-  async return(value?: unknown): Promise<IteratorResult<Uint8Array>> {
+  async return(value?: unknown): Promise<IteratorResult<Chunk>> {
     await this.#close();
     return { done: true, value: await value };
   }

@@ -66,7 +66,7 @@ export function encryptStream(
   kms: Pick<KmsActions, 'generateDataKey'>,
   source: ByteSource,
   options: EncryptOptions,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   return convertStream(source, () => {
     const { keyId, context, signal } = readSettings('encryption', options);
     requireKms(kms.generateDataKey);
@@ -84,7 +84,7 @@ async function* encryptUnderNewKey(
   source: AsyncIterable<Uint8Array>,
   { keyId, context }: { readonly keyId: string; readonly context: EncryptionContext },
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   const request = { KeyId: keyId, KeySpec: 'AES_256', ...contextField(context) } as const;
   const answer = await waitForKey(kms.generateDataKey(request, { signal }), signal);
   try {
@@ -106,7 +106,7 @@ export function decryptStream(
   kms: Pick<KmsActions, 'decrypt'>,
   source: ByteSource,
   options: DecryptOptions = {},
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   return convertStream(source, () => {
     const settings = readSettings('decryption', options);
     requireKms(kms.decrypt);
@@ -166,8 +166,8 @@ function requireKms(method: unknown): void {
 
 /** Copies the options, because a stream uses them later. */
 function readSettings(where: string, options: DecryptOptions): Settings {
-  requireKnownOptions(where, options, ['keyId', 'context', 'signal']);
-  const { keyId, context = {}, signal } = options;
+  const known = ['keyId', 'context', 'signal'];
+  const { keyId, context = {}, signal } = requireKnownOptions(where, options, known);
   if (signal !== undefined && typeof signal?.throwIfAborted !== 'function')
     throw usageError('signal must be an AbortSignal, such as controller.signal.');
   return { keyId, context: readContext('context', context), signal };
@@ -186,7 +186,7 @@ export async function* sealEnvelope(
   source: AsyncIterable<Uint8Array>,
   header: EnvelopeHeader,
   dataKey: Uint8Array,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   const head = formatHeader(header);
   const { chunkKey, commitment } = deriveDataKey(dataKey, head);
   const reader = new ByteReader(source);
@@ -211,7 +211,7 @@ export async function* sealEnvelope(
 export async function* openEnvelope(
   source: AsyncIterable<Uint8Array>,
   unseal: (header: EnvelopeHeader) => Promise<Uint8Array>,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   const reader = new ByteReader(source);
   let dataKey: Uint8Array | undefined;
   let chunkKey: Uint8Array | undefined;

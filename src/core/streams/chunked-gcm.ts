@@ -31,7 +31,11 @@ export function sealChunk(
 }
 
 /** @throws KeyspanError KeyspanFileFormat unless the chunk is authentic at this position */
-export function openChunk(key: Uint8Array, position: ChunkPosition, sealed: Uint8Array): Buffer {
+export function openChunk(
+  key: Uint8Array,
+  position: ChunkPosition,
+  sealed: Uint8Array,
+): Buffer<ArrayBuffer> {
   const end = sealed.length - TAG_BYTES;
   // the last chunk may be empty only in an empty stream
   if (end < 0 || (end === 0 && position.index > 0)) throw damagedChunk();
