@@ -3,7 +3,8 @@ import type { AddressInfo } from 'node:net';
 import type { Metrics } from '../audit/metrics.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../core/network/http-limits.js';
+import { serveFairly } from '../core/network/fair-http.js';
+import { HTTP_TIMEOUTS, serveInTurns } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { describeListenFailure, listen } from '../core/network/server.js';
 
@@ -36,12 +37,13 @@ export class MetricsServer {
   readonly #server: Server;
 
   constructor(metrics: Metrics, log: Logger) {
-    const serve = limitPipelining((request, response) => {
+    const serve = serveInTurns((request, response) => {
       if (isMetricsRequest(request)) void serveMetrics(response, metrics, log);
       else response.writeHead(404).end();
     });
-    this.#server = createServer(HTTP_TIMEOUTS, serve);
-    this.#server.maxConnections = LIMITS.metrics_connections_max;
+    this.#server = createServer(HTTP_TIMEOUTS);
+    const max = LIMITS.metrics_connections_max;
+    serveFairly(this.#server, { name: 'the metrics port', max, serve });
   }
 
   /**

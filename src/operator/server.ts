@@ -2,7 +2,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Metrics } from '../audit/metrics.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../core/network/http-limits.js';
+import { serveFairly } from '../core/network/fair-http.js';
+import { HTTP_TIMEOUTS, serveInTurns } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
 import { closeHttp, listenPrivately } from '../core/network/server.js';
 import { readSender, SENDER_HEADER, type Sender } from '../core/processes/sender.js';
@@ -42,12 +43,13 @@ export class OperatorServer {
     this.#handlers = { ...options.handlers };
     this.#metrics = options.metrics;
     this.#log = options.log;
-    const serve = limitPipelining(
-      (request, response) => void this.#serve(request, response),
-      toErrorBody(new KeyspanError('ThrottlingException')),
-    );
-    this.#server = createServer(HTTP_TIMEOUTS, serve);
-    this.#server.maxConnections = LIMITS.operator_connections_max;
+    this.#server = createServer(HTTP_TIMEOUTS);
+    serveFairly(this.#server, {
+      name: 'the operator socket',
+      max: LIMITS.operator_connections_max,
+      serve: serveInTurns((request, response) => void this.#serve(request, response)),
+      refusal: toErrorBody(new KeyspanError('ThrottlingException')),
+    });
   }
 
   /** Adds the actions of a service that has just started. Until then they are refused. */

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { RawData, WebSocket } from 'ws';
 import type { Events } from '../audit/events.js';
 import { isGuest } from '../auth/remote-access.js';
 import {
@@ -39,7 +38,6 @@ import {
   type HsmSessionAction,
 } from '../protocol/hsm/session.js';
 import { isKmsAction, isMutating, isSlow } from '../protocol/aws/kms.js';
-import { createMessageWriter } from '../core/streams/message-writer.js';
 import { TOPICS, type Broadcast, type Listener, type Topic } from './broadcast.js';
 import {
   isFaultAction,
@@ -52,6 +50,7 @@ import { getChain } from './client-certificate.js';
 import type { StreamRelay } from './application-streams.js';
 import { isAllowedForKmsOnly, isKnownBeyondKms, KMS_ONLY_REFUSAL } from './kms-only.js';
 import { serializeRequest, type Idempotency } from './idempotency.js';
+import { MessageFlow, type MessageFlowOptions } from './message-flow.js';
 import type { AuthenticatedCaller, SignatureVerification } from './signed-upgrade.js';
 import { getPeerAddress } from '../core/network/server.js';
 import type { CertificateOwners } from '../auth/callers/certificate-owners.js';
@@ -97,9 +96,8 @@ export interface RequestLoad {
   inflight: number;
 }
 
-export interface ConnectionOptions extends WebSocketEndpointOptions, AuthenticatedCaller {
-  readonly webSocket: WebSocket;
-  readonly socket: Socket;
+export interface ConnectionOptions
+  extends WebSocketEndpointOptions, AuthenticatedCaller, MessageFlowOptions {
   readonly region: string;
   /** the name or address of this machine that the client used */
   readonly host: string | undefined;
@@ -125,10 +123,9 @@ export class Connection {
   readonly hsm: HsmId;
   readonly #options: ConnectionOptions;
   readonly #listener: Listener;
-  readonly #write: (message: Uint8Array | string) => void;
+  readonly #flow: MessageFlow;
   readonly #caller: KmsCaller;
   #inflight = 0;
-  #alive = true;
   #leaving = false;
   #wasFoundGuest: boolean | undefined;
   #mtlsAnswered = Promise.resolve();
@@ -140,24 +137,16 @@ export class Connection {
     const origin = { sourceIp: getPeerAddress(socket), isSecure: true, vpcEndpoint };
     const marks = (options.isSetUp || options.isFromHook?.(socket)) && { isSetUp: true };
     this.#caller = { principal, region, origin: { ...origin, ...marks } };
-    this.#write = createMessageWriter(webSocket, socket);
+    this.#flow = new MessageFlow(options, (bytes) => this.#receive(bytes));
     this.#listener = (event) => this.#sendEvent(event);
-    webSocket.on('message', (data) => this.#receive(data));
-    webSocket.on('pong', () => {
-      this.#alive = true;
-    });
-    // ws itself answers an oversized or malformed frame with a close code
-    webSocket.on('error', () => undefined);
     webSocket.once('close', () => options.broadcast.unsubscribe(this.#listener));
     if (options.isFollowing && !options.isKmsOnly) this.#subscribeTo(ENDPOINTS_EVENT);
   }
 
   /** Closes the connection if the previous ping was not answered. */
   ping(): void {
-    const { webSocket } = this.#options;
-    if (!this.#alive || !this.#isAuthorized()) return webSocket.terminate();
-    this.#alive = false;
-    webSocket.ping();
+    if (this.#isAuthorized()) this.#flow.ping();
+    else this.#options.webSocket.terminate();
   }
 
   /**
@@ -182,14 +171,13 @@ export class Connection {
     const { webSocket } = this.#options;
     const deadline = deadlineIn(LIMITS.close_grace_ms);
     await waitUntil(() => this.#inflight === 0, { deadline, pollMs: 5 });
-    webSocket.close(SERVICE_RESTART, 'this HSM is stopping');
+    this.#flow.close(SERVICE_RESTART, 'this HSM is stopping');
     await pause(50);
     if (webSocket.readyState !== webSocket.CLOSED) webSocket.terminate();
   }
 
-  #receive(data: RawData): void {
+  #receive(bytes: Buffer): void {
     if (this.#leaving) return;
-    const bytes = Buffer.isBuffer(data) ? data : Buffer.concat(data as Buffer[]);
     let message: unknown;
     try {
       message = decodeMessage(this.#options.subprotocol, bytes);
@@ -459,22 +447,7 @@ export class Connection {
   }
 
   #send(message: ServerMessage): void {
-    const { webSocket, subprotocol } = this.#options;
-    if (webSocket.readyState !== webSocket.OPEN) return;
-    this.#write(encodeMessage(subprotocol, message));
-    if (webSocket.bufferedAmount > LIMITS.send_buffer_max_bytes) this.#waitForClient();
-  }
-
-  /** Reads no requests until the answers are sent. A client that never reads misses a ping. */
-  #waitForClient(): void {
-    const { webSocket, socket } = this.#options;
-    if (webSocket.isPaused || !socket.writableNeedDrain) return;
-    webSocket.pause();
-    socket.once('drain', () => {
-      // its pongs were not read meanwhile
-      this.#alive = true;
-      webSocket.resume();
-    });
+    if (this.#flow.isOpen) this.#flow.send(encodeMessage(this.#options.subprotocol, message));
   }
 }
 

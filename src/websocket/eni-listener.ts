@@ -11,6 +11,7 @@ import {
 } from 'node:tls';
 import type { Mtls } from '../cluster/trust/mtls.js';
 import { LIMITS } from '../core/limits.js';
+import type { ConnectionRoom } from '../core/network/connection-room.js';
 import { pinSecurityLevel } from '../core/network/tls-security-level.js';
 import { HTTP_TIMEOUTS } from '../core/network/http-limits.js';
 import type { Logger } from '../core/logs/log.js';
@@ -36,8 +37,8 @@ export interface EniListenerOptions {
   readonly tls: TlsIdentity;
   readonly mtls: Pick<Mtls, 'trusts' | 'isEnforced'>;
   readonly log: Logger;
-  /** the number of connections to all ENIs */
-  readonly connections: { count: number };
+  /** shared by all ENIs of the cluster */
+  readonly room: ConnectionRoom;
   /** handles a WebSocket handshake */
   upgrade(request: IncomingMessage, socket: TLSSocket, head: Buffer): void;
 }
@@ -136,17 +137,10 @@ export class EniListener {
   }
 
   #count(socket: Socket): void {
-    const { connections } = this.#options;
-    if (connections.count >= LIMITS.connections_max) {
-      socket.destroy();
-      return;
-    }
-    connections.count += 1;
+    this.#options.room.admit(socket);
+    if (socket.destroyed) return;
     this.#sockets.add(socket);
-    socket.once('close', () => {
-      connections.count -= 1;
-      this.#sockets.delete(socket);
-    });
+    socket.once('close', () => this.#sockets.delete(socket));
   }
 
   #accept(socket: TLSSocket): void {
@@ -171,8 +165,9 @@ export class EniListener {
     const socket = request.socket as TLSSocket;
     const hasBody = stream !== socket || announcesBody(request);
     const refusal = this.#judge(socket) ?? (hasBody ? HAS_BODY : undefined);
-    if (refusal) refuse(socket, refusal);
-    else this.#options.upgrade(request, socket, head);
+    if (refusal) return refuse(socket, refusal);
+    this.#options.room.keep(socket);
+    this.#options.upgrade(request, socket, head);
   }
 
   /** Closes the connections that the cluster's policy for mutual TLS no longer admits. */

@@ -9,6 +9,7 @@ import { tryOr } from '../core/fallback.js';
 import type { HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import { readSender, SENDER_HEADER } from '../core/processes/sender.js';
+import { TurnScheduler } from '../core/tasks/turn-scheduler.js';
 import type { Principal } from '../auth/principal.js';
 import {
   ENDPOINTS_EVENT,
@@ -65,6 +66,7 @@ export class WebSocketEndpoint {
   /** the caller that opened each PKCS #11 stream */
   readonly #owners = new Map<Duplex, AuthenticatedCaller>();
   readonly #load: RequestLoad = { inflight: 0 };
+  readonly #turns = new TurnScheduler(LIMITS.stream_requests_per_turn_max);
   readonly #ping: NodeJS.Timeout;
   readonly #offer: Disposable | undefined;
   #pingedAt = monotonic();
@@ -115,6 +117,7 @@ export class WebSocketEndpoint {
         host: readHost(request),
         hsm,
         load: this.#load,
+        turns: this.#turns,
         subprotocol: webSocket.protocol as Subprotocol,
         isSetUp: SET_UP_HEADER in request.headers,
         wantsRequestIds: REQUEST_IDS_HEADER in request.headers,

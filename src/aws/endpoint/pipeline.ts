@@ -13,6 +13,7 @@ import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import { explainFault, findSignatureFault } from '../../protocol/aws/credential-advice.js';
 import { explainBreach } from '../../protocol/rules/aws-rules.js';
 import type { Codec, Exchange } from './codec.js';
+import { StreamedRequests } from './connections/streamed-requests.js';
 import { performWithFaults } from './injected-faults.js';
 import { refuseOtherService } from './other-services.js';
 import { detectProtocol, RPC_PROTOCOLS } from './protocols.js';
@@ -41,10 +42,11 @@ const TOO_LARGE = `A request must not be larger than ${LIMITS.request_size_max_b
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #codecs: Readonly<Record<ReturnType<typeof detectProtocol>, Codec>>;
-  readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
-  readonly #buffered = { inflight: 0, max: LIMITS.aws_inflight_max };
+  readonly #turns = new TurnScheduler(LIMITS.http_requests_per_turn_max);
+  /** requests in progress whose bodies have been read */
+  #inflight = 0;
   /** counted separately, so that slow uploads cannot get KMS throttled */
-  readonly #streamed = { inflight: 0, max: LIMITS.s3_inflight_max };
+  readonly #streamed = new StreamedRequests();
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -58,7 +60,7 @@ export class Pipeline {
 
   /** requests in progress, without those that are streamed */
   get inflight(): number {
-    return this.#buffered.inflight;
+    return this.#inflight;
   }
 
   /** @param streaming the codec of a request whose service reads the body itself */
@@ -73,8 +75,7 @@ export class Pipeline {
     const read = readOrigin(request.socket, head.headers, this.#options);
     const origin = this.#options.isFromHook?.(request.socket) ? { ...read, isSetUp: true } : read;
     const exchange = { request, response, requestId, head, origin, body: NO_BODY as Uint8Array };
-    const load = streaming ? this.#streamed : this.#buffered;
-    load.inflight += 1;
+    let isAdmitted = false;
     try {
       const codec = streaming ? await streaming : this.#codecs[detectProtocol(head)];
       const isQuery = codec === this.#codecs.query;
@@ -84,14 +85,14 @@ export class Pipeline {
       exchange.body = body ?? NO_BODY;
       if (isQuery && this.#refuseOther(exchange)) return;
       // a request beyond the limit is refused without queueing
-      const isFull = load.inflight > load.max;
-      if (!isFull) await this.#turns.next();
+      isAdmitted = streaming ? this.#streamed.enter(request) : this.#enter();
+      if (isAdmitted) await this.#turns.next();
       let verified: object | undefined;
       let answer: AwsAnswer;
       try {
         refuseRemotePage(head.headers);
         if (!body) throw new KeyspanError('RequestEntityTooLargeException', TOO_LARGE);
-        if (isFull) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
+        if (!isAdmitted) throw new KeyspanError('ThrottlingException', 'Rate exceeded');
         const keys = restrictKeys(this.#options, request.socket);
         verified = codec.verify(exchange, keys, this.#options.clock.real());
         const { faults } = this.#options;
@@ -115,8 +116,16 @@ export class Pipeline {
       this.#options.log[level]({ err, requestId }, 'an AWS request could not be answered');
       response.destroy();
     } finally {
-      load.inflight -= 1;
+      if (streaming) this.#streamed.leave(request);
+      else if (isAdmitted) this.#inflight -= 1;
     }
+  }
+
+  /** @returns false if the request must be refused */
+  #enter(): boolean {
+    if (this.#inflight >= LIMITS.aws_inflight_max) return false;
+    this.#inflight += 1;
+    return true;
   }
 
   #toPublicError(codec: Codec, err: unknown, requestId: string): Failure {

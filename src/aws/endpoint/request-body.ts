@@ -6,6 +6,8 @@ import { LIMITS } from '../../core/limits.js';
  * response instead of a reset connection.
  */
 const DISCARD_FACTOR = 16;
+/** Chunks are joined at this number, because each takes a hundred bytes more than it holds. */
+const CHUNKS_MAX = 1_024;
 
 /** Closes the connection unless the rest of the request arrives in time. */
 export function limitBodyTime(request: IncomingMessage, response: ServerResponse): void {
@@ -40,6 +42,7 @@ export function readBody(
       length += chunk.length;
       if (length <= maxBytes) chunks.push(chunk);
       else chunks = [];
+      if (chunks.length === CHUNKS_MAX) chunks = [Buffer.concat(chunks)];
       if (length > DISCARD_FACTOR * maxBytes)
         request.destroy(new Error('the request body is too long'));
     });

@@ -4,10 +4,11 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { pause } from '../../core/deadline.js';
 import { LIMITS } from '../../core/limits.js';
+import { ConnectionRoom } from '../../core/network/connection-room.js';
 import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
+import { countResponse } from '../../core/network/unsent-answers.js';
 import type { HookState } from '../../protocol/aws/hooks.js';
 import type { Codec } from './codec.js';
-import { ConnectionRoom } from './connections/room.js';
 import { Listener, type ListenerOptions } from './connections/listener.js';
 import { Pipeline, type PipelineOptions } from './pipeline.js';
 import { isPublicRequest, servePublicFile, type PublicFiles } from './public-files.js';
@@ -45,7 +46,11 @@ export class AwsServer implements AsyncDisposable {
   readonly #options: AwsServerOptions;
   readonly #listener: Listener;
   readonly #pipeline: Pipeline;
-  readonly #room = new ConnectionRoom();
+  readonly #room = new ConnectionRoom({
+    name: 'the AWS endpoint',
+    max: LIMITS.aws_connections_max,
+    surplusMax: LIMITS.aws_surplus_connections_max,
+  });
 
   constructor(options: AwsServerOptions) {
     this.#options = options;
@@ -56,6 +61,7 @@ export class AwsServer implements AsyncDisposable {
       (request, response) => askToRetry(request, response, 429, 'Rate exceeded'),
     );
     const serve = (request: IncomingMessage, response: ServerResponse): void => {
+      countResponse(response);
       if (this.#room.noteRequest(request.socket, response)) return serveInTurn(request, response);
       response.shouldKeepAlive = false;
       askToRetry(request, response, 503, 'Keyspan has too many connections that are in use.');
@@ -146,6 +152,7 @@ export class AwsServer implements AsyncDisposable {
       return;
     }
     limitBodyTime(request, response);
+    this.#room.awaitBody(request);
     if (head.headers.has('expect')) response.writeContinue();
     if (isPublicRequest(request)) {
       servePublicFile(this.#options, request, response).catch(() => response.destroy());

@@ -6,7 +6,8 @@ import { wipe } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
+import { serveFairly } from '../../core/network/fair-http.js';
+import { HTTP_TIMEOUTS } from '../../core/network/http-limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { closeHttp, listen, originAt } from '../../core/network/server.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
@@ -45,7 +46,7 @@ const PING_PATHS: ReadonlySet<string> = new Set(['/', '/ping']);
 export class XksServer implements AsyncDisposable {
   readonly #options: XksServerOptions;
   readonly #server: Server;
-  readonly #turns = new TurnScheduler(LIMITS.aws_requests_per_turn_max);
+  readonly #turns = new TurnScheduler(LIMITS.http_requests_per_turn_max);
   /** the connections whose handshake has passed all checks */
   readonly #admitted = new WeakSet<Socket>();
   #inflight = 0;
@@ -53,23 +54,23 @@ export class XksServer implements AsyncDisposable {
   constructor(options: XksServerOptions) {
     this.#options = options;
     const { key, cert, clients } = options.tls;
-    this.#server = createServer(
-      {
-        key,
-        cert,
-        minVersion: 'TLSv1.2',
-        ciphers: pinSecurityLevel(),
-        ...(clients && { ca: clients.ca, requestCert: true, rejectUnauthorized: true }),
-        maxHeaderSize: LIMITS.aws_header_max_bytes,
-        handshakeTimeout: LIMITS.handshake_timeout_ms,
-        ...HTTP_TIMEOUTS,
-        keepAliveTimeout: LIMITS.xks_keep_alive_ms,
-      },
-      limitPipelining((request, response) => void this.#serve(request, response), {
-        errorName: 'ThrottlingException',
-      }),
-    );
-    this.#server.maxConnections = LIMITS.xks_connections_max;
+    this.#server = createServer({
+      key,
+      cert,
+      minVersion: 'TLSv1.2',
+      ciphers: pinSecurityLevel(),
+      ...(clients && { ca: clients.ca, requestCert: true, rejectUnauthorized: true }),
+      maxHeaderSize: LIMITS.aws_header_max_bytes,
+      handshakeTimeout: LIMITS.handshake_timeout_ms,
+      ...HTTP_TIMEOUTS,
+      keepAliveTimeout: LIMITS.xks_keep_alive_ms,
+    });
+    serveFairly(this.#server, {
+      name: 'the XKS proxy',
+      max: LIMITS.xks_connections_max,
+      serve: (request, response) => void this.#serve(request, response),
+      refusal: { errorName: 'ThrottlingException' },
+    });
     const commonName = clients?.commonName;
     this.#server.on('secureConnection', (socket) => {
       const isExpected = commonName === undefined || getCommonName(socket) === commonName;
@@ -78,7 +79,7 @@ export class XksServer implements AsyncDisposable {
     });
   }
 
-  /** requests in progress */
+  /** requests in progress whose bodies have been read */
   get inflight(): number {
     return this.#inflight;
   }
@@ -105,7 +106,6 @@ export class XksServer implements AsyncDisposable {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!this.#admitted.has(request.socket)) return void request.socket.destroy();
-    this.#inflight += 1;
     try {
       const { status, body } = await this.#answer(request, response);
       response.writeHead(status, [
@@ -118,14 +118,13 @@ export class XksServer implements AsyncDisposable {
     } catch (error) {
       this.#options.log.debug({ err: error }, 'the client closed the connection during a request');
       response.destroy();
-    } finally {
-      this.#inflight -= 1;
     }
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<XksResponse> {
     if (request.method !== 'POST') return this.#answerWithoutBody(request, response);
     const body = await readBody(request, LIMITS.xks_body_max_bytes);
+    this.#inflight += 1;
     const isFull = this.#inflight > LIMITS.xks_inflight_max;
     if (!isFull) await this.#turns.next();
     try {
@@ -136,6 +135,7 @@ export class XksServer implements AsyncDisposable {
     } catch (error) {
       return errorResponse(toXksRefusal(error));
     } finally {
+      this.#inflight -= 1;
       wipe(body);
     }
   }

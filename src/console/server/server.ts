@@ -3,7 +3,8 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Events } from '../../audit/events.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { HTTP_TIMEOUTS, limitPipelining } from '../../core/network/http-limits.js';
+import { serveFairly } from '../../core/network/fair-http.js';
+import { HTTP_TIMEOUTS, serveInTurns } from '../../core/network/http-limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import { closeHttp, listen } from '../../core/network/server.js';
 import { replyWithError, serveAction } from '../../operator/json-actions.js';
@@ -43,9 +44,12 @@ export class ConsoleServer implements AsyncDisposable {
 
   constructor(options: ConsoleServerOptions) {
     this.#options = options;
-    const serve = limitPipelining((request, response) => this.#serve(request, response));
-    this.#server = createServer(HTTP_TIMEOUTS, serve);
-    this.#server.maxConnections = LIMITS.console_connections_max;
+    this.#server = createServer(HTTP_TIMEOUTS);
+    serveFairly(this.#server, {
+      name: 'the console',
+      max: LIMITS.console_connections_max,
+      serve: serveInTurns((request, response) => this.#serve(request, response)),
+    });
   }
 
   /**

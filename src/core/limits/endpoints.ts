@@ -15,6 +15,19 @@ export const ENDPOINT_LIMITS = {
   eni_retry_ms: 2_000,
   /** with more unsent answers, a connection's requests are not read */
   send_buffer_max_bytes: 16 << 20,
+  /** on all ports together; above it, the connection that holds the most is closed */
+  unsent_answers_max_bytes: 128 << 20,
+  /** a port starts no further requests in a turn of the event loop once they have taken this long */
+  port_turn_ms: 2,
+  /** requests that an HTTP port starts in one turn */
+  http_requests_per_turn_max: 8,
+  /** the same for WebSockets and PKCS #11, whose connections carry many requests at once */
+  stream_requests_per_turn_max: 64,
+  /** with this many waiting for their turn, or this size, a connection's requests are not read */
+  waiting_requests_max: 1_024,
+  waiting_requests_max_bytes: 256 << 10,
+  /** how long a handshake, a first request or a body may take before its connection counts as idle */
+  arrival_grace_ms: 1_000,
   close_grace_ms: 2_000,
   /** each new connection causes a check as well */
   descriptor_check_interval_ms: 10_000,
@@ -46,8 +59,6 @@ export const ENDPOINT_LIMITS = {
   aws_surplus_connections_max: 256,
   aws_header_max_bytes: 16_384,
   aws_inflight_max: 256,
-  /** requests started in one turn of the event loop */
-  aws_requests_per_turn_max: 8,
   aws_keep_alive_ms: 30_000,
   public_file_max_bytes: 1 << 20,
   signature_skew_max_ms: 300_000,

@@ -1,6 +1,7 @@
 import type { RequestListener, ServerOptions, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { LIMITS } from '../limits.js';
+import { TurnScheduler } from '../tasks/turn-scheduler.js';
 
 /** Options of an HTTP server that close connections whose request does not arrive in time. */
 export const HTTP_TIMEOUTS = {
@@ -8,6 +9,17 @@ export const HTTP_TIMEOUTS = {
   requestTimeout: LIMITS.handshake_timeout_ms,
   connectionsCheckingInterval: LIMITS.close_grace_ms,
 } as const satisfies ServerOptions;
+
+/** Starts a few requests in each turn of the event loop, unless their clients have left by then. */
+export function serveInTurns(serve: RequestListener): RequestListener {
+  const turns = new TurnScheduler(LIMITS.http_requests_per_turn_max);
+  return (request, response) => {
+    turns.join(() => {
+      if (!request.socket.destroyed) serve(request, response);
+      return false;
+    });
+  };
+}
 
 /**
  * Serves the requests of a connection one at a time, so that a client that pipelines them gets no
@@ -24,6 +36,7 @@ export function limitPipelining(
 ): RequestListener {
   const refuse = typeof refusal === 'function' ? (refusal as RequestListener) : sendJson(refusal);
   const backlog = new Backlog();
+  const serveLater = serveInTurns(serve);
   return (request, response) => {
     // a response gets the socket when all earlier ones have been sent
     if (response.socket) return serve(request, response);
@@ -34,7 +47,7 @@ export function limitPipelining(
       request.resume();
       return refuse(request, response);
     }
-    response.once('socket', () => queueMicrotask(() => serve(request, response)));
+    response.once('socket', () => serveLater(request, response));
   };
 }
 

@@ -1,6 +1,6 @@
 // Node.js closes a connection without a word when the process has no descriptor left for it, or
 // its server is full. This watches all servers of the process, so that no listener can be missed.
-import { subscribe } from 'node:diagnostics_channel';
+import { channel, subscribe } from 'node:diagnostics_channel';
 import { closeSync, openSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { devNull } from 'node:os';
@@ -24,10 +24,17 @@ function findShortage(): string | undefined {
   }
 }
 
-function describeFull(server: Server): string {
+const warnings = channel('keyspan.connection.warning');
+
+/** Reports that Keyspan itself has refused or closed a connection. */
+export const warnAboutConnection = (message: string): void => warnings.publish(message);
+
+export const warnAboutFullListener = (name: string, max: number): void =>
+  warnAboutConnection(`a connection was refused, because ${name} is at its limit of ${max}`);
+
+function nameServer(server: Server): string {
   const at = server.address();
-  const name = typeof at === 'string' ? at : `port ${at?.port}`;
-  return `a connection was refused, because ${name} is at its limit of ${server.maxConnections}`;
+  return typeof at === 'string' ? at : `port ${at?.port}`;
 }
 
 /** Warns when connections are refused, for as long as the process runs. */
@@ -38,6 +45,7 @@ export function reportRefusedConnections(warn: (message: string) => void): void 
     quietUntil.set(message, deadlineIn(LIMITS.refusal_warning_interval_ms));
     warn(message);
   };
+  warnings.subscribe((message) => report(message as string));
   const watched = new WeakSet<Server>();
   subscribe('net.server.socket', (accepted) => {
     // there is no event for a refusal, but this connection may have taken the last descriptor
@@ -45,7 +53,7 @@ export function reportRefusedConnections(warn: (message: string) => void): void 
     const { server } = (accepted as { socket: { server?: Server } }).socket;
     if (!server || watched.has(server)) return;
     watched.add(server);
-    server.on('drop', () => report(describeFull(server)));
+    server.on('drop', () => warnAboutFullListener(nameServer(server), server.maxConnections));
   });
   // files and outgoing connections can take it too
   setInterval(() => report(findShortage()), LIMITS.descriptor_check_interval_ms).unref();

@@ -6,6 +6,7 @@ import type { HsmId } from '../../core/ids.js';
 import { monotonic } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { ConnectionRoom } from '../../core/network/connection-room.js';
 import type { Logger } from '../../core/logs/log.js';
 import { formatAddress, isWildcardAddress } from '../../core/network/server.js';
 import { Broadcast } from '../../websocket/broadcast.js';
@@ -47,7 +48,7 @@ export class ClusterEnis implements AsyncDisposable {
   }));
   readonly #endpoint: WebSocketEndpoint;
   readonly #listeners = new Map<HsmId, EniListener>();
-  readonly #connections = { count: 0 };
+  readonly #room: ConnectionRoom;
   /** serializes opening and closing per ENI */
   readonly #turns = new Map<HsmId, Promise<void>>();
   /** the ENIs that were last published */
@@ -66,6 +67,7 @@ export class ClusterEnis implements AsyncDisposable {
     this.#published = this.urls().join();
     this.#health = JSON.stringify(describeHealth(options.cluster));
     const { served, dataPlane, pkcs11, events, log, cluster } = options;
+    this.#room = new ConnectionRoom({ name: cluster.id, max: LIMITS.connections_max });
     this.#endpoint = new WebSocketEndpoint({
       kms: served.kms,
       callers: served.callers,
@@ -123,7 +125,7 @@ export class ClusterEnis implements AsyncDisposable {
    * @returns undefined if none can take the client now
    */
   pickListener(hsm: HsmId | undefined): EniListener | undefined {
-    if (this.#closing || this.#connections.count >= LIMITS.connections_max) return undefined;
+    if (this.#closing || this.#room.isFull) return undefined;
     if (hsm && this.#locate(this.cluster.member(hsm)).listen) return this.#listeners.get(hsm);
     const open = [...this.#listeners.values()];
     this.#picks += 1;
@@ -224,7 +226,7 @@ export class ClusterEnis implements AsyncDisposable {
       tls,
       mtls: cluster.mtls,
       log,
-      connections: this.#connections,
+      room: this.#room,
       upgrade: (request, socket, head) => this.#endpoint.upgrade(hsm, request, socket, head),
     });
     try {

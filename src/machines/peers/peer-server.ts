@@ -10,6 +10,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import { ConnectionRoom } from '../../core/network/connection-room.js';
 import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import type { Logger } from '../../core/logs/log.js';
 import { listen } from '../../core/network/server.js';
@@ -58,9 +59,12 @@ export class PeerServer implements Disposable {
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { maxConcurrentStreams: LIMITS.peer_streams_max },
     });
-    this.#server.maxConnections = LIMITS.peer_connections_max;
+    const max = LIMITS.peer_connections_max;
+    const room = new ConnectionRoom({ name: 'the port for other machines', max });
+    this.#server.on('secureConnection', (socket) => room.keep(socket));
     this.#server.on('session', (session) => this.#accept(session));
     this.#server.on('connection', (socket: Socket) => {
+      room.admit(socket);
       this.#sockets.add(socket.setNoDelay().once('close', () => this.#sockets.delete(socket)));
     });
   }

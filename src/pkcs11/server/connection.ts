@@ -34,11 +34,14 @@ import { monotonic } from '../../core/clock.js';
 import { newRequestId } from '../../core/ids.js';
 import { CKR, ckrName } from '../../core/pkcs11.js';
 import { LIMITS } from '../../core/limits.js';
+import { afterArrivalGrace, type Occupant } from '../../core/network/connection-room.js';
 import { StallTimer } from '../../core/tasks/stall-timer.js';
+import type { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { TokenSession } from '../softhsm/token-client.js';
 import type { TokenCall } from '../softhsm/token-session.js';
 import { Application, type ObservedRequest, type P11Options } from './application.js';
+import { CallFlow } from './call-flow.js';
 import {
   CHANGES_LOGIN,
   findHandler,
@@ -61,6 +64,7 @@ const TOO_MANY = `${LIMITS.p11_connections_max} applications are connected, whic
 
 export interface ConnectionOptions extends P11Options {
   readonly largeFrames: LargeFrames;
+  readonly turns: TurnScheduler;
   /** whether the credentials with which a remote application connected are no longer valid */
   readonly isRevoked?: (() => boolean) | undefined;
 }
@@ -70,7 +74,7 @@ export interface ConnectionOptions extends P11Options {
  * run in order. Calls on different sessions run concurrently, and their responses are sent as they
  * finish.
  */
-export class P11Connection {
+export class P11Connection implements Occupant {
   readonly #stream: Duplex;
   readonly #options: ConnectionOptions;
   readonly #reader = new P11FrameReader({ cutsUpTo: LIMITS.p11_refused_body_max_bytes });
@@ -79,29 +83,26 @@ export class P11Connection {
   /** the codes of requests that get a response only if they fail */
   readonly #quiet = new Set<number>();
   readonly #stall: StallTimer;
-  #inflight = 0;
-  /** the size of the requests that run or wait */
-  #inflightBytes = 0;
-  #out: Buffer[] = [];
-  #isReceiving = false;
+  readonly #flow: CallFlow;
   #isEnded = false;
-  /**
-   * whether the client has stopped reading responses, in which case its requests are not read
-   * either
-   */
-  #isBlocked = false;
-  /** queued calls that wait until the client reads again */
-  #blockedCalls: (() => void)[] = [];
-  readonly #onTurn = (): void => this.#pace();
+  /** when it will count as idle, unless the client sends more */
+  #silentFromMs = afterArrivalGrace();
+  readonly #onTurn = (): void => this.#flow.pace();
 
   constructor(stream: Duplex, options: ConnectionOptions) {
     this.#stream = stream;
     this.#options = options;
+    this.#flow = new CallFlow({
+      stream,
+      turns: options.turns,
+      isWaiting: () => options.largeFrames.isWaiting(this.#onTurn),
+      end: () => this.end(),
+    });
     this.#stall = new StallTimer({
       onStall: () => this.end(),
       // a client that has stopped reading must not keep others from their turn
       isPaused: () =>
-        stream.isPaused() && !(this.#isBlocked && options.largeFrames.hasTurn(this.#onTurn)),
+        stream.isPaused() && !(this.#flow.isBlocked && options.largeFrames.hasTurn(this.#onTurn)),
       // the rest of a frame may come through another ENI, until the application gives up
       timeoutMs: stream instanceof ResumableStream ? LIMITS.p11_module_timeout_ms : undefined,
     });
@@ -109,8 +110,7 @@ export class P11Connection {
     if (options.isLocal || options.peer !== undefined) this.#stall.start();
     stream.on('data', (chunk: Buffer) => this.#receive(chunk));
     stream.on('error', () => this.end());
-    stream.on('drain', () => this.#unblock());
-    stream.once('end', () => this.end());
+    stream.once('end', () => this.#flow.finish());
     stream.once('close', () => this.end());
     stream.resume();
   }
@@ -118,6 +118,19 @@ export class P11Connection {
   /** undefined until the client has sent its version */
   get application(): Application | undefined {
     return this.#application;
+  }
+
+  /**
+   * Only a connection that loses nothing can be idle: one without an application, or one from the
+   * TCP port, where the module reconnects by itself but could not bring back a login or a session.
+   */
+  get idleFromMs(): number | undefined {
+    const { isLocal, peer } = this.#options;
+    const isOnPort = peer !== undefined;
+    const canLeave = this.#application
+      ? isOnPort && !this.#application.hasState
+      : isOnPort || isLocal;
+    return canLeave && !this.#flow.hasCalls ? this.#silentFromMs : undefined;
   }
 
   /** Whether the application has sessions on a cluster that it can no longer see. */
@@ -131,6 +144,7 @@ export class P11Connection {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#stall.stop();
+    this.#flow.stop();
     this.#options.largeFrames.leave(this.#onTurn);
     this.#application?.end();
     this.#stream.destroy();
@@ -139,7 +153,7 @@ export class P11Connection {
   #receive(chunk: Buffer): void {
     if (this.#options.isRevoked?.()) return this.end();
     if (!this.#application && chunk[0] === P11_HAS_3_2) return this.#answerHas32();
-    this.#isReceiving = true;
+    this.#silentFromMs = afterArrivalGrace();
     try {
       const rest = this.#application ? chunk : this.#greet(chunk);
       const frames = this.#reader.push(rest);
@@ -148,16 +162,25 @@ export class P11Connection {
         isPartial: this.#reader.partial,
       });
       this.#takeTurns(frames);
-      for (const frame of frames) this.#take(frame);
+      this.#flow.receive(frames, this.#tryTake);
     } catch (error) {
-      if (!(error instanceof P11WireError)) {
-        this.#options.log.error({ err: error }, 'a PKCS #11 connection failed');
-      }
-      this.end();
-    } finally {
-      this.#isReceiving = false;
-      this.#flush();
+      this.#fail(error);
     }
+  }
+
+  readonly #tryTake = (frame: P11Frame): void => {
+    try {
+      this.#take(frame);
+    } catch (error) {
+      this.#fail(error);
+    }
+  };
+
+  #fail(error: unknown): void {
+    if (!(error instanceof P11WireError)) {
+      this.#options.log.error({ err: error }, 'a PKCS #11 connection failed');
+    }
+    this.end();
   }
 
   /** Each large frame needs a turn of its own. */
@@ -166,7 +189,7 @@ export class P11Connection {
     if (finished.length > 0) largeFrames.leave(this.#onTurn);
     if (this.#isEnded || this.#reader.expectedBytes <= LIMITS.p11_large_frame_bytes) return;
     largeFrames.enter(this.#onTurn);
-    this.#pace();
+    this.#flow.pace();
   }
 
   /** The module has not been initialized yet, so this is no application. */
@@ -192,7 +215,8 @@ export class P11Connection {
   }
 
   #take(frame: P11Frame): void {
-    if (this.#isEnded) return;
+    // the call may have waited for its turn
+    if (this.#isEnded || this.#options.isRevoked?.()) return this.end();
     const application = this.#application as Application;
     const { version } = application;
     const { code, body, isCut } = frame;
@@ -208,9 +232,9 @@ export class P11Connection {
     if (request.call === 'C_Initialize') application.program ??= readProgram(frame);
     const session = this.#findSession(request) ?? this.#findTokenSession(request);
     const running = session?.tail
-      ? this.#queue(session.tail, () => this.#run(code, request))
+      ? this.#flow.runAfter(session.tail, () => this.#run(code, request))
       : this.#run(code, request);
-    if (running) this.#track(running, session, frame.body.length);
+    if (running) this.#flow.track(running, session, frame.body.length);
   }
 
   #findSession({ call, args }: P11Request): P11Session | undefined {
@@ -222,31 +246,6 @@ export class P11Connection {
   #findTokenSession({ call, args }: P11Request): TokenSession | undefined {
     if (call === undefined || CALLS_WITHOUT_SESSION.has(call)) return undefined;
     return this.#application?.tokens?.sessions.get(args[0] as number);
-  }
-
-  /** Counts a call until it is answered, and makes later calls of its session wait. */
-  #track(
-    running: Promise<void>,
-    session: Pick<P11Session, 'tail'> | undefined,
-    bytes: number,
-  ): void {
-    this.#inflight += 1;
-    this.#inflightBytes += bytes;
-    this.#pace();
-    const tail = running.then(() => {
-      if (session?.tail === tail) session.tail = undefined;
-      this.#inflight -= 1;
-      this.#inflightBytes -= bytes;
-      this.#pace();
-    });
-    if (session) session.tail = tail;
-  }
-
-  /** Runs a call after the previous one, and only while the client reads its responses. */
-  async #queue(previous: Promise<void>, work: () => Promise<void> | undefined): Promise<void> {
-    await previous;
-    if (this.#isBlocked) await new Promise<void>((resume) => this.#blockedCalls.push(resume));
-    await work();
   }
 
   /** @returns undefined if the response was sent synchronously */
@@ -384,7 +383,7 @@ export class P11Connection {
     if (!this.#quiet.delete(code)) {
       const reply = writeReply(code, request.call as P11CallName, values, application.version);
       if (isOverLimit(reply)) throw fail('DEVICE_MEMORY', TOO_LARGE);
-      this.#send(reply);
+      this.#flow.send(reply);
     }
     this.#options.observer.observe(application, request, { values });
   }
@@ -408,47 +407,7 @@ export class P11Connection {
     }
     const isTold = isJce(this.#application as Application);
     const reason = isTold ? explainToJce(error, request) : undefined;
-    this.#send(writeError(code, rv ?? CKR.GENERAL_ERROR, reason));
+    this.#flow.send(writeError(code, rv ?? CKR.GENERAL_ERROR, reason));
     this.#options.observer.observe(this.#application as Application, request, { error });
-  }
-
-  #send(frame: Buffer): void {
-    if (this.#isEnded) return;
-    this.#out.push(frame);
-    if (this.#isReceiving || this.#out.length > 1) return;
-    // no other request is in flight, so there is nothing to batch this response with
-    if (this.#inflight === 1) this.#flush();
-    else setImmediate(() => this.#flush());
-  }
-
-  /** Sends all responses from one event loop turn in a single write. */
-  #flush(): void {
-    const frames = this.#out;
-    if (frames.length === 0 || this.#isEnded) return;
-    this.#out = [];
-    const bytes = frames.length === 1 ? (frames[0] as Buffer) : Buffer.concat(frames);
-    if (this.#stream.write(bytes)) return;
-    this.#isBlocked = true;
-    this.#pace();
-  }
-
-  #unblock(): void {
-    this.#isBlocked = false;
-    for (const resume of this.#blockedCalls.splice(0)) resume();
-    this.#pace();
-  }
-
-  /**
-   * Pauses reading while too many requests are in progress, the client is not reading its
-   * responses, or a large frame waits for its turn.
-   */
-  #pace(): void {
-    const isFull =
-      this.#isBlocked ||
-      this.#options.largeFrames.isWaiting(this.#onTurn) ||
-      this.#inflight >= LIMITS.p11_inflight_max ||
-      this.#inflightBytes >= LIMITS.p11_inflight_max_bytes;
-    if (isFull && !this.#stream.isPaused()) this.#stream.pause();
-    else if (!isFull && this.#stream.isPaused()) this.#stream.resume();
   }
 }

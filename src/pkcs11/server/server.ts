@@ -2,6 +2,8 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ClientChain } from '../../cluster/trust/client-chain.js';
 import { LIMITS } from '../../core/limits.js';
+import { findLongestIdle } from '../../core/network/connection-room.js';
+import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import type { ConnectedApplication } from '../../protocol/console/application-views.js';
 import { ResumableStream } from '../../core/streams/resumable-stream.js';
 import type { Slot } from './application.js';
@@ -14,7 +16,7 @@ import type { P11User } from './token-view.js';
 
 export type P11ServerOptions = Omit<
   ConnectionOptions,
-  'slots' | 'catalogs' | 'finalized' | 'isLocal' | 'largeFrames'
+  'slots' | 'catalogs' | 'finalized' | 'isLocal' | 'largeFrames' | 'turns'
 > & {
   /** the clusters in the ACTIVE state with their slot ids, in slot order */
   readonly clusters: () => readonly Pick<Slot, 'id' | 'cluster'>[];
@@ -60,6 +62,7 @@ export class P11Server implements Disposable {
       finalized: new FinalizedProcesses(),
       isLocal: true,
       largeFrames: new LargeFrames(),
+      turns: new TurnScheduler(LIMITS.stream_requests_per_turn_max),
     };
   }
 
@@ -107,15 +110,21 @@ export class P11Server implements Disposable {
     });
   }
 
-  /** At the limit, a stream that only waits for its client to resume it gives up its slot. */
+  /**
+   * At the limit, a stream that only waits for its client to resume it gives up its slot, or else the
+   * connection that has been idle longest.
+   */
   #makeRoom(): boolean {
     if (this.#connections.size < LIMITS.p11_connections_max) return true;
-    for (const [stream, connection] of this.#connections) {
-      if (!(stream instanceof ResumableStream && stream.isDetached)) continue;
-      connection.end();
-      return this.#connections.delete(stream);
-    }
-    return false;
+    const entries = [...this.#connections];
+    const idle = findLongestIdle(this.#connections.values());
+    const leaving =
+      entries.find(([stream]) => stream instanceof ResumableStream && stream.isDetached) ??
+      entries.find(([, connection]) => connection === idle);
+    if (!leaving) return false;
+    const [stream, connection] = leaving;
+    connection.end();
+    return this.#connections.delete(stream);
   }
 
   #optionsFor(remote: RemoteClient | PortClient | undefined): ConnectionOptions {

@@ -10,7 +10,7 @@ import {
   makeAuthority,
   privateKeyPem,
 } from '../../../src/cluster/trust/certificates.js';
-import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
+import { ConnectionRoom } from '../../../src/core/network/connection-room.js';
 import { Listener } from '../../../src/aws/endpoint/connections/listener.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -34,7 +34,7 @@ async function scene(
       asked.push(1);
       return identity;
     },
-    room: new ConnectionRoom(),
+    room: new ConnectionRoom({ name: 'test', max: 512 }),
     log: silentLog(),
   });
   onTestFinished(() => listener[Symbol.asyncDispose]());

@@ -295,12 +295,11 @@ test.each(BUFFERED)('%s limits the size of a body', async (service) => {
 
 test('all services but S3 share one limit on requests in progress', async () => {
   needsOneMachine("KMS's requests count on the follower, and the others on the leader");
-  const stall = async (): Promise<void> => {
-    const socket = open();
-    socket.write('POST / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\ncontent-length: 2\r\n\r\n');
-    await once(socket, 'data');
-  };
-  await Promise.all(Array.from({ length: LIMITS.aws_inflight_max }, stall));
+  const { aws_inflight_max: max } = LIMITS;
+  const delay = ['--action', 'kms:ListKeys', '--delay', '600s', '--times', String(max)];
+  await daemon.run('fault', 'add', ...delay);
+  // the daemon ends with these in progress, except for the one that finds no room
+  await Promise.any(Array.from({ length: max + 1 }, () => ask('kms')));
   const askOne = async (service: Service) =>
     [service, await ask(service, { region: 'eu-west-1' })] as const;
   const refused = await Promise.all(BUFFERED.map(askOne));

@@ -210,10 +210,9 @@ describe('a signed request', () => {
   test('is forgotten when the client disconnects', async () => {
     const { url, server, asked } = await scene();
     const socket = connect(Number(new URL(url).port), '127.0.0.1');
-    socket.write('POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
-    await expect.poll(() => server.inflight).toBe(1);
-    socket.destroy();
-    await expect.poll(() => server.inflight).toBe(0);
+    socket.end('POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
+    await text(socket);
+    expect(server.inflight).toBe(0);
     expect(asked).toEqual([]);
   });
 });

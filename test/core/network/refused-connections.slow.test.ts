@@ -25,7 +25,8 @@ test('the log says when a listener is full, and when descriptors have run out', 
       `the log says "${text}"`,
     );
   const { hostname: host, port } = new URL(endpoints.metrics ?? '');
-  await connect(LIMITS.metrics_connections_max + 1, { host, port: Number(port) });
+  // connections that have been silent for a second would make room
+  await connect(4 * LIMITS.metrics_connections_max, { host, port: Number(port) });
   expect(await logged(`its limit of ${LIMITS.metrics_connections_max}`)).toBe(true);
 
   const limit = readdirSync(`/proc/${pid}/fd`).length + 5;

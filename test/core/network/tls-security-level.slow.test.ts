@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
+import { ConnectionRoom } from '../../../src/core/network/connection-room.js';
 import { Listener } from '../../../src/aws/endpoint/connections/listener.js';
 import { XksServer } from '../../../src/aws/xks-proxy/server.js';
 import { openEniSocket } from '../../../src/client/connection/eni-socket.js';
@@ -56,7 +56,7 @@ test("the AWS endpoint and the library's downloads accept RSA-1024", async () =>
   const server = createServer((_request, response) => response.end('anchor'));
   await using listener = new Listener({
     server,
-    room: new ConnectionRoom(),
+    room: new ConnectionRoom({ name: 'test', max: 8 }),
     identity: async () => identity,
     log,
   });
@@ -74,7 +74,7 @@ test('an ENI and its client accept RSA-1024', async () => {
     tls: { ...identity, clientCa: ca },
     mtls: { trusts: () => false, isEnforced: false },
     log,
-    connections: { count: 0 },
+    room: new ConnectionRoom({ name: 'test', max: 8 }),
     upgrade: (...upgrade) => webSockets.handleUpgrade(...upgrade, (socket) => socket.close()),
   });
   await listener.listen();

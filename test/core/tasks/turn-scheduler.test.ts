@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { LIMITS } from '../../../src/core/limits.js';
 import { TurnScheduler } from '../../../src/core/tasks/turn-scheduler.js';
 
 test('resumes the requests of one turn together, a few at a time, in order', async () => {
@@ -26,4 +27,20 @@ test('a later request waits for its own turn', async () => {
   await Promise.resolve();
   expect(isOver).toBe(false);
   await next;
+});
+
+test('a turn ends early when its requests are slow, even after an await', async () => {
+  let nowMs = 0;
+  using _clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  const turns = new TurnScheduler(64);
+  let started = 0;
+  const all = Array.from({ length: 64 }, async () => {
+    await turns.next();
+    await Promise.resolve();
+    started += 1;
+    nowMs += LIMITS.port_turn_ms;
+  });
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(started).toBe(8);
+  await Promise.all(all);
 });

@@ -27,12 +27,14 @@ test('connections beyond the limit are few, and are closed after a while', () =>
   expect(countOpen()).toBe(LIMITS.p11_connections_max);
 });
 
-test('at the limit, only a stream without a connection gives up its slot', () => {
+test("at the limit, only an ENI's stream without a connection gives up its slot", () => {
   using server = openServer();
   const waiting = new ResumableStream(() => undefined);
   const open = Array.from({ length: LIMITS.p11_connections_max - 1 }, () => new PassThrough());
   const [admitted, refused] = [new PassThrough(), new PassThrough()];
-  for (const stream of [...open, waiting, admitted, refused]) server.accept(stream);
+  for (const stream of [...open, waiting, admitted, refused]) {
+    server.accept(stream, { cluster: 'cluster-a' });
+  }
   expect([waiting.destroyed, admitted.destroyed]).toEqual([true, false]);
   expect(server.size).toBe(LIMITS.p11_connections_max);
   expect(open.filter(({ destroyed }) => destroyed)).toEqual([]);

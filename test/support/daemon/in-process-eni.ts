@@ -13,6 +13,8 @@ import {
   privateKeyPem,
 } from '../../../src/cluster/trust/certificates.js';
 import { newClusterId, newHsmId } from '../../../src/core/ids.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { ConnectionRoom } from '../../../src/core/network/connection-room.js';
 import { signingHeaders } from '../../../src/protocol/aws/signing.js';
 import { Broadcast } from '../../../src/websocket/broadcast.js';
 import type { WebSocketEndpointOptions } from '../../../src/websocket/connection.js';
@@ -88,7 +90,7 @@ export class InProcessEni {
       tls: { ...identity, clientCa: AUTHORITY.certificate },
       mtls: this.mtls,
       log: silentLog(),
-      connections: { count: 0 },
+      room: new ConnectionRoom({ name: this.cluster, max: LIMITS.connections_max }),
       upgrade: (request, socket, head) => {
         this.sockets.push(socket);
         this.endpoint.upgrade(newHsmId(), request, socket, head);
@@ -119,14 +121,20 @@ export class InProcessEni {
     return { path, headers: signingHeaders(request, signer) };
   }
 
-  /** If the upgrade is refused, the error has the response's `status`, `code` and `message`. */
-  open(upgrade: Upgrade = certify()): Promise<WebSocket> {
+  /**
+   * If the upgrade is refused, the error has the response's `status`, `code` and `message`.
+   * @param onOpen called before the first message can arrive
+   */
+  open(upgrade: Upgrade = certify(), onOpen?: (client: WebSocket) => void): Promise<WebSocket> {
     const { port, ca } = this.address;
     const { path = PATH, subprotocol = 'keyspan.v1.json', ...options } = upgrade;
     const client = new WebSocket(`wss://${HOST}:${port}${path}`, subprotocol, { ca, ...options });
     onTestFinished(() => client.terminate());
     return new Promise((resolve, reject) => {
-      client.on('open', () => resolve(client));
+      client.on('open', () => {
+        onOpen?.(client);
+        resolve(client);
+      });
       client.on('error', reject);
       client.on('unexpected-response', (_request, response) => {
         readRefusal(response).then(reject, reject);

@@ -3,6 +3,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
+import type { ConnectionRoom } from '../../../core/network/connection-room.js';
 import { pinSecurityLevel } from '../../../core/network/tls-security-level.js';
 import type { Logger } from '../../../core/logs/log.js';
 import {
@@ -11,7 +12,6 @@ import {
   isWildcardAddress,
   listen,
 } from '../../../core/network/server.js';
-import type { ConnectionRoom } from './room.js';
 
 /** A TLS key and certificate in PEM. */
 export interface ServerIdentity {

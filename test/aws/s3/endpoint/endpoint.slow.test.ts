@@ -7,6 +7,7 @@ import { Agent as TlsAgent } from 'node:https';
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { pause } from '../../../../src/core/deadline.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import { wire } from '../../../support/aws/aws-request.js';
 import { query } from '../../../support/aws/query-client.js';
@@ -215,18 +216,31 @@ describe('a bad upload changes nothing', () => {
   });
 });
 
-test('stalled uploads are limited, and do not throttle KMS', async () => {
+/** Takes all of S3's places with uploads that stop after `sent`. */
+async function stallUploads(sent: string): Promise<Socket[]> {
   const headers = { 'content-length': '3', expect: '100-continue' };
   const stall = async (): Promise<Socket> => {
     const socket = await begin('PUT /letters/stalled', headers);
     await firstAnswer(socket);
-    return socket;
+    socket.on('error', () => undefined).write(sent);
+    return socket.resume();
   };
-  const sockets = await Promise.all(Array.from({ length: LIMITS.s3_inflight_max }, stall));
+  return await Promise.all(Array.from({ length: LIMITS.s3_inflight_max }, stall));
+}
+
+test('stalled uploads are limited, and do not throttle KMS', async () => {
+  const sockets = await stallUploads('a');
   expect(await outcome(s3.getObject({ Bucket, Key: 'a' }))).toMatch(/^503 SlowDown/);
   expect(await outcome(scene.kms.listKeys())).toBe('ok');
   for (const socket of sockets) socket.destroy();
   await expect.poll(() => outcome(s3.getObject({ Bucket, Key: 'a' }))).toBe('ok');
+});
+
+test('an upload that sends nothing gives its place to another request', async () => {
+  const sockets = await stallUploads('');
+  await pause(LIMITS.arrival_grace_ms);
+  expect(await outcome(s3.getObject({ Bucket, Key: 'a' }))).toBe('ok');
+  for (const socket of sockets) socket.destroy();
 });
 
 test.each([

@@ -4,7 +4,6 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
-import { ConnectionRoom } from '../../../src/aws/endpoint/connections/room.js';
 import { Listener } from '../../../src/aws/endpoint/connections/listener.js';
 import {
   certifyServer,
@@ -12,6 +11,7 @@ import {
   privateKeyPem,
 } from '../../../src/cluster/trust/certificates.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import { ConnectionRoom } from '../../../src/core/network/connection-room.js';
 import { silentLog } from '../../support/silent-log.js';
 
 const operator = makeAuthority('Operator');
@@ -21,7 +21,7 @@ const MAX = LIMITS.aws_connections_max;
 
 /** Starts a server that leaves the requests for `/hold` unanswered. */
 async function start() {
-  const room = new ConnectionRoom();
+  const room = new ConnectionRoom({ name: 'test', max: MAX, surplusMax: 8 });
   const held: ServerResponse[] = [];
   const server = createServer({ keepAliveTimeout: 600_000 }, (request, response) => {
     if (!room.noteRequest(request.socket, response)) response.writeHead(503).end();
