@@ -16,8 +16,8 @@ export interface MessageFlowOptions {
 }
 
 /**
- * Paces the messages of one WebSocket. Requests start in their turn, and not at all while the client
- * is behind with reading its answers. The socket is read ahead, so pings overtake waiting requests.
+ * Paces the messages of one WebSocket. Requests start in their turn, and not at all while the
+ * client is behind with its answers. The socket is read ahead, so pings overtake waiting requests.
  */
 export class MessageFlow {
   readonly #webSocket: WebSocket;

@@ -199,7 +199,7 @@ describe('when all connections are taken', () => {
 describe('answers that are not read', () => {
   const KIB = 1_024;
 
-  /** Acts as a full network, whatever the size of the system's buffers: large writes stay pending. */
+  /** Keeps large writes pending, whatever the size of the system's buffers. */
   function holdLargeWrites(): { socket: Socket; release: () => void }[] {
     const held: ReturnType<typeof holdLargeWrites> = [];
     for (const method of ['_write', '_writev'] as const) {
@@ -222,7 +222,7 @@ describe('answers that are not read', () => {
   test.each(pairs)(
     'end the connection with the most, on %s, and not one on %s',
     async (...pair) => {
-      Object.assign(LIMITS, { unsent_answers_max_bytes: 450 * KIB });
+      Object.assign(LIMITS, { unsent_answers_max_bytes: 450 * KIB, unsent_answers_grace_ms: 0 });
       const held = holdLargeWrites();
       const request = async (name: PortName, bytes: number) => {
         const port = await PORTS[name](service);
@@ -236,7 +236,7 @@ describe('answers that are not read', () => {
       await request(pair[0], 320 * KIB);
       expect(held[0].socket.destroyed).toBe(false);
       const slow = await request(pair[1], 160 * KIB);
-      expect(held.map(({ socket }) => socket.destroyed)).toEqual([true, false]);
+      await expect.poll(() => held.map(({ socket }) => socket.destroyed)).toEqual([true, false]);
       held[1].release();
       expect(await receive(slow, 160 * KIB)).toBe('answered');
     },

@@ -324,11 +324,11 @@ describe('a connection', () => {
   });
 
   test('is throttled above the limit of requests in flight, and the admitted requests complete', async () => {
-    const [entry] = await daemon.allActive();
+    const hsms = await daemon.allActive();
     await using socket = await daemon.socket({ url });
     const count = LIMITS.connection_inflight_max + 100;
-    // a stopped HSM process keeps its requests in flight
-    signal(entry?.pid, 'SIGSTOP');
+    // stopped HSM processes keep their requests in flight
+    for (const { pid } of hsms) signal(pid, 'SIGSTOP');
     const answers: Message[] = [];
     const all = Array.from({ length: count }, async (_, id) => {
       socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
@@ -338,10 +338,10 @@ describe('a connection', () => {
       async () => (socket.received.length >= 100 ? true : undefined),
       'the refusals',
     );
-    signal(entry?.pid, 'SIGCONT');
+    for (const { pid } of hsms) signal(pid, 'SIGCONT');
     await Promise.all(all);
     const refused = answers.filter(({ error }) => error);
-    // a request may complete before the HSM has stopped, or on another HSM, and so free a place
+    // a request may complete before the HSMs have stopped, and so free a place
     const early = socket.received.slice(0, socket.received.indexOf(refused[0]));
     const completed = early.filter(({ result }) => result).length;
     expect(refused[0].id).toBeGreaterThanOrEqual(LIMITS.connection_inflight_max);

@@ -17,7 +17,10 @@ export const ENDPOINT_LIMITS = {
   send_buffer_max_bytes: 16 << 20,
   /** on all ports together; above it, the connection that holds the most is closed */
   unsent_answers_max_bytes: 128 << 20,
-  /** a port starts no further requests in a turn of the event loop once they have taken this long */
+  /** clients get this long to read the excess, unless it reaches the peak */
+  unsent_answers_grace_ms: 1_000,
+  unsent_answers_peak_bytes: 512 << 20,
+  /** a port starts no more requests in a turn of the event loop once they have taken this long */
   port_turn_ms: 2,
   /** requests that an HTTP port starts in one turn */
   http_requests_per_turn_max: 8,
@@ -26,7 +29,7 @@ export const ENDPOINT_LIMITS = {
   /** with this many waiting for their turn, or this size, a connection's requests are not read */
   waiting_requests_max: 1_024,
   waiting_requests_max_bytes: 256 << 10,
-  /** how long a handshake, a first request or a body may take before its connection counts as idle */
+  /** after this long, a connection that owes a handshake, a first request or a body is idle */
   arrival_grace_ms: 1_000,
   close_grace_ms: 2_000,
   /** each new connection causes a check as well */

@@ -65,9 +65,9 @@ export interface ConnectionRoomOptions {
 }
 
 /**
- * Keeps a listener's connections within their limit. A program that makes a new client for each call
- * leaves idle connections behind, and must not lock out the others with them. A connection is idle
- * while the server waits for its client: for a handshake, a request, or the rest of one.
+ * Keeps a listener's connections within their limit. A program that makes a new client for each
+ * call leaves idle connections behind, and must not lock out the others with them. A connection is
+ * idle while the server waits for its client: for a handshake, a request, or the rest of one.
  */
 export class ConnectionRoom {
   readonly #options: ConnectionRoomOptions;

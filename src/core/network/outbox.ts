@@ -17,8 +17,8 @@ export interface OutboxOptions<Message> {
 }
 
 /**
- * The answers that one connection has yet to send. It passes them to its stream in pieces, because a
- * stream reports no progress until it has written all that it holds. A client that reads slowly
+ * The answers that one connection has yet to send. It passes them to its stream in pieces, because
+ * a stream reports no progress until it has written all that it holds. A client that reads slowly
  * would otherwise look like one that never reads.
  */
 export class Outbox<Message extends { readonly length: number }> implements AnswerHolder {

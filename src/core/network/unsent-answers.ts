@@ -16,14 +16,16 @@ const UNCOUNTED_MAX_BYTES = 65_536;
 /** What each had when it was last counted. It may have sent some of that since. */
 const holders = new Map<AnswerHolder, number>();
 let totalBytes = 0;
+let grace: NodeJS.Timeout | undefined;
 
 /** Called after a connection has queued an answer. It may end this connection or others. */
 export function countUnsent(holder: AnswerHolder): void {
   if (holder.unsentBytes <= UNCOUNTED_MAX_BYTES) return;
   recount(holder);
   if (totalBytes <= LIMITS.unsent_answers_max_bytes) return;
-  for (const other of holders.keys()) recount(other);
-  while (totalBytes > LIMITS.unsent_answers_max_bytes) endLargest();
+  if (totalBytes > LIMITS.unsent_answers_peak_bytes) trimTo(LIMITS.unsent_answers_peak_bytes);
+  // many large answers may become ready together, for clients that read them at once
+  grace ??= setTimeout(endGrace, LIMITS.unsent_answers_grace_ms).unref();
 }
 
 /** Called when a connection has closed, or will send no further answers. */
@@ -56,12 +58,24 @@ function recount(holder: AnswerHolder): void {
   holders.set(holder, bytes);
 }
 
-function endLargest(): void {
-  const [largest] = holders.entries().reduce((most, entry) => (entry[1] > most[1] ? entry : most));
-  forgetUnsent(largest);
-  largest.end();
+function endGrace(): void {
+  grace = undefined;
+  trimTo(LIMITS.unsent_answers_max_bytes);
+}
+
+function trimTo(maxBytes: number): void {
+  for (const holder of holders.keys()) recount(holder);
+  for (const [holder] of [...holders].toSorted(([, first], [, second]) => second - first)) {
+    if (totalBytes <= maxBytes) return;
+    end(holder);
+  }
+}
+
+function end(holder: AnswerHolder): void {
+  forgetUnsent(holder);
+  holder.end();
   warnAboutConnection(
-    `clients have not read ${LIMITS.unsent_answers_max_bytes >> 20} MiB of responses, ` +
+    `clients have not read over ${LIMITS.unsent_answers_max_bytes >> 20} MiB of responses, ` +
       'so the connection with the most was closed',
   );
 }

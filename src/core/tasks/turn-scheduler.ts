@@ -5,7 +5,8 @@ import { LIMITS } from '../limits.js';
 type Starter = () => boolean;
 
 /** The clock is read after this many requests. */
-const GROUP_SIZE = 8;
+const GROUP_SIZE = 4;
+const UNQUEUED_MAX = 8;
 
 /**
  * Limits the requests that a port starts in one turn of the event loop, by number and by time, so
@@ -40,11 +41,11 @@ export class TurnScheduler {
   }
 
   /**
-   * Lets a request start without joining the line, if nobody waits. One group of requests may do so
-   * in a row, which spares a client that sends them one at a time most of the detours.
+   * Lets a request start without joining the line, if nobody waits. A few may do so in a row,
+   * which spares a client that sends them one at a time most of the detours.
    */
   tryStart(): boolean {
-    if (this.#isScheduled || this.#unqueued === GROUP_SIZE) return false;
+    if (this.#isScheduled || this.#unqueued === UNQUEUED_MAX) return false;
     this.#unqueued += 1;
     return true;
   }

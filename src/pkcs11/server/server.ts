@@ -111,8 +111,8 @@ export class P11Server implements Disposable {
   }
 
   /**
-   * At the limit, a stream that only waits for its client to resume it gives up its slot, or else the
-   * connection that has been idle longest.
+   * At the limit, a stream that only waits for its client to resume it gives up its slot, or else
+   * the connection that has been idle longest.
    */
   #makeRoom(): boolean {
     if (this.#connections.size < LIMITS.p11_connections_max) return true;

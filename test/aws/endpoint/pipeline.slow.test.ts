@@ -4,7 +4,9 @@ import { createServer } from 'node:http';
 import { connect, type AddressInfo, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { KeyspanError } from '../../../src/core/errors.js';
+import { APPLICATION } from '../../../src/core/faults/application-faults.js';
 import { LIMITS } from '../../../src/core/limits.js';
+import { callOperator } from '../../../src/installation/operator-client.js';
 import { forwardHttp } from '../../../src/machines/forwarding/forward-http.js';
 import { wire, type AwsResponse } from '../../support/aws/aws-request.js';
 import { ACCOUNT, allow, policy } from '../../support/aws/s3-scene.js';
@@ -296,8 +298,9 @@ test.each(BUFFERED)('%s limits the size of a body', async (service) => {
 test('all services but S3 share one limit on requests in progress', async () => {
   needsOneMachine("KMS's requests count on the follower, and the others on the leader");
   const { aws_inflight_max: max } = LIMITS;
-  const delay = ['--action', 'kms:ListKeys', '--delay', '600s', '--times', String(max)];
-  await daemon.run('fault', 'add', ...delay);
+  const action = { do: 'delay', ms: LIMITS.fault_delay_max_ms };
+  const rule = { operation: 'kms:ListKeys', when: 'before', nth: 1, times: max, action };
+  await callOperator(daemon.home, 'FaultAdd', { hsm: APPLICATION, rule });
   // the daemon ends with these in progress, except for the one that finds no room
   await Promise.any(Array.from({ length: max + 1 }, () => ask('kms')));
   const askOne = async (service: Service) =>

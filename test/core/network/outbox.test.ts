@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LIMITS } from '../../../src/core/limits.js';
 import { Outbox } from '../../../src/core/network/outbox.js';
 
@@ -8,7 +8,14 @@ const MIB = 1 << 20;
 const MESSAGE_BYTES = MIB / 16;
 
 const limits = { ...LIMITS };
-afterEach(() => void Object.assign(LIMITS, limits));
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout'] }));
+afterEach(() => {
+  vi.runAllTimers();
+  vi.useRealTimers();
+  Object.assign(LIMITS, limits);
+});
+
+const endGrace = (): void => void vi.advanceTimersByTime(LIMITS.unsent_answers_grace_ms);
 
 /** A client that has been sent numbered messages, and reads only when it is told to. */
 function fallBehind(mebibytes: number) {
@@ -47,6 +54,7 @@ test('a client that reads steadily outlasts one that asked for less and never re
   expect(steady.outbox.isBehind).toBe(true);
 
   const last = fallBehind(3);
+  endGrace();
   expect([steady, stuck, last].map(({ stream }) => stream.destroyed)).toEqual([false, true, false]);
   await steady.readUntil(0);
   expect(steady.received).toEqual(steady.sent);
@@ -59,5 +67,16 @@ test('answers that have been read, or whose connection has closed, no longer cou
   await finished.readUntil(0);
   fallBehind(4).stream.destroy();
   await nextTurn();
-  expect([finished, fallBehind(4)].map(({ stream }) => stream.destroyed)).toEqual([false, false]);
+  const last = fallBehind(4);
+  endGrace();
+  expect([finished, last].map(({ stream }) => stream.destroyed)).toEqual([false, false]);
+});
+
+test('clients may exceed the bound for a moment, but not the peak', async () => {
+  Object.assign(LIMITS, { unsent_answers_max_bytes: 2 * MIB, unsent_answers_peak_bytes: 6 * MIB });
+  const quick = fallBehind(4);
+  await quick.readUntil(MIB);
+  expect(fallBehind(8).stream.destroyed).toBe(true);
+  endGrace();
+  expect(quick.stream.destroyed).toBe(false);
 });

@@ -41,6 +41,6 @@ test('a turn ends early when its requests are slow, even after an await', async 
     nowMs += LIMITS.port_turn_ms;
   });
   await new Promise((resolve) => setImmediate(resolve));
-  expect(started).toBe(8);
+  expect(started).toBe(4);
   await Promise.all(all);
 });
