@@ -96,9 +96,10 @@ export class FoundLogs {
     const notice =
       line`SQLite has applied ${logs}, which a daemon had left. The files as they were found are ` +
       line`kept as ${copies.join(' and ')}. Delete them once you have checked your keys. ` +
-      'Only if you had replaced the database since that daemon ended, the log was not its own: ' +
+      'Nothing needs repair if you have replaced no file, or have put back a database together ' +
+      'with its own log. Only if you have put a database beside the log of a different database: ' +
       line`stop Keyspan, save ${database} elsewhere, and copy ${database + suffix} over ` +
-      line`${database}. Otherwise that copy is incomplete without its log.`;
+      line`${database}. In any other case, that would lose records or damage the store.`;
     return { notice, database, suffix };
   }
 }

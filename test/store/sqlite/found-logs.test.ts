@@ -72,6 +72,7 @@ describe.each([
       expect(first.notice).toContain(join(directory, name));
       expect(content.equals(found[name.replace(/\.stale-.*/, '')]!)).toBe(true);
     }
+    expect(first.notice).toMatch(/Nothing needs repair if .* together with its own log\. Only if/);
     expect(open(directory)).toEqual({ records, notice: undefined });
   });
 
