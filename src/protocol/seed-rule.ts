@@ -6,7 +6,7 @@ import { list, object, text, tuple, type Infer } from './schema.js';
 
 /**
  * The values of one entry, by name. A name is a field of the seed, such as `policy`, or one element
- * of a field, such as `tags.team`. A field that has its default value is absent.
+ * of a field, such as `tags.team`. A field that the file omits is absent, and so has its default.
  */
 export type SeedValues = ReadonlyMap<string, string>;
 
@@ -49,6 +49,12 @@ export interface SeedReport {
   readonly postponed?: readonly string[];
 }
 
+/** A default that the file writes out. A home agrees with it as it does with an absent value. */
+export const DEFAULT = '\0';
+
+const agree = (a: string | undefined, b: string | undefined): boolean =>
+  (a ?? DEFAULT) === (b ?? DEFAULT);
+
 type Versions<T> = Readonly<Record<'last' | 'wanted' | 'current', T>>;
 
 /** The rule for one value: what a seed last gave, what the file has, and what the home has. */
@@ -57,7 +63,7 @@ export function chooseStep({
   wanted,
   current,
 }: Versions<string | undefined>): SeedChange['step'] | undefined {
-  if (wanted === last || wanted === current) return undefined;
+  if (wanted === last || agree(wanted, current)) return undefined;
   if (wanted !== undefined) return 'set';
   return current === last ? 'withdraw' : undefined;
 }
@@ -82,7 +88,7 @@ export function followSeed({ memory, wanted, current, unrecorded }: Comparison):
   const undecided: string[] = [];
   for (const name of new Set([...wanted.keys(), ...given.keys(), ...memory.undecided])) {
     const values = { last: given.get(name), wanted: wanted.get(name), current: current.get(name) };
-    const isOpen = memory.undecided.includes(name) && values.wanted !== values.current;
+    const isOpen = memory.undecided.includes(name) && !agree(values.wanted, values.current);
     const isOverwritten = isOpen && unrecorded === 'overwrite';
     const step = chooseStep(isOverwritten ? { ...values, last: values.current } : values);
     if (step) changes.push({ name, ...splitName(name), step });
@@ -119,7 +125,7 @@ export function rememberUnrecorded(wanted: SeedValues, current: SeedValues): See
   const names = [...new Set([...wanted.keys(), ...current.keys()])];
   return toMemory(
     wanted,
-    names.filter((name) => wanted.get(name) !== current.get(name)),
+    names.filter((name) => !agree(wanted.get(name), current.get(name))),
   );
 }
 

@@ -11,7 +11,12 @@ import { awsManagedPolicy } from '../policies/aws-managed.js';
 import type { Directory } from './directory.js';
 import { parseSeededPolicy } from '../policies/policy-document.js';
 import type { Organization } from '../organization.js';
-import { bindPrincipals, listPrincipals, type PrincipalIds } from '../policies/principal-ids.js';
+import { bindPrincipals, listPrincipals } from '../policies/principal-ids.js';
+import {
+  nameRebinding,
+  rebindPrincipals,
+  type ListedPrincipals,
+} from '../policies/seed-binding.js';
 import {
   iamArn,
   putGroup,
@@ -160,6 +165,12 @@ export async function seedPrincipals(
   return reports.flat();
 }
 
+export const listSeededArns = ({ users = [], roles = [] }: PrincipalSeed): ListedPrincipals =>
+  new Set([
+    ...users.map((one) => iamArn('user', nameAndPath(one))),
+    ...roles.map((one) => iamArn('role', nameAndPath(one))),
+  ]);
+
 /** Access keys are withdrawn first, so that a seed can move one to another principal. */
 function listWithdrawals(
   pass: SeedPass,
@@ -180,7 +191,11 @@ function listWithdrawals(
 function listStages(pass: SeedPass, seed: PrincipalSeed): (() => Step)[][] {
   const { directory, createdAt } = pass;
   const { memberships = [], roots = [], policies = [], groups = [], users = [], roles = [] } = seed;
-  const roleSteps = roles.map((one) => () => roleStep(directory, one, createdAt));
+  const listed = listSeededArns(seed);
+  const roleSteps = roles.map((one) => {
+    const isNew = !directory.role(one.account, one.name);
+    return () => ({ ...roleStep(pass, one, listed), ...(isNew && { report: undefined }) });
+  });
   return [
     groups.map((one) => () => groupStep(directory, one, createdAt)),
     [
@@ -357,39 +372,36 @@ function withAccessKeys(own: Step, { part, changes, undecided }: FollowedKeys): 
   };
 }
 
-function roleStep(directory: Directory, given: SeededRole, createdAt: number): Step {
+function roleStep(pass: SeedPass, given: SeededRole, listed: ListedPrincipals): Step {
+  const { directory, createdAt } = pass;
   const { trust, description, maxSessionSeconds = SESSION_SECONDS } = given;
   const present = directory.role(given.account, given.name);
+  const names = listTrusted(given);
+  const isAsGiven = present && isDeepStrictEqual(JSON.parse(present.trust), JSON.parse(trust));
+  const former = present?.principalIds;
+  const rebound = isAsGiven && rebindPrincipals(directory, listed, { names, principalIds: former });
   const record: RoleRecord = {
     ...principalRecord(given),
     id: present?.id ?? newRoleId(),
     createdAt: present?.createdAt ?? createdAt,
     trust,
-    principalIds: bindTrust(directory, given, present?.principalIds),
+    principalIds: isAsGiven ? rebound || former : bindPrincipals(directory, names),
     maxSessionSeconds,
     ...(description !== undefined && { description }),
   };
-  return recordStep(putRole, present, record);
+  const { report, ...part } = recordStep(putRole, present, record);
+  const changed = [...(report?.changed ?? []), ...(rebound ? [nameRebinding('trust')] : [])];
+  return { ...part, report: report && { ...report, changed } };
 }
 
-/**
- * Binds a trust policy as saving it again would. A name that nobody has keeps its former id, so
- * that a later namesake is not trusted.
- */
-function bindTrust(
-  directory: Directory,
-  { name, trust }: SeededRole,
-  former: PrincipalIds = [],
-): PrincipalIds | undefined {
+function listTrusted({ name, trust }: SeededRole): string[] {
   const arns = listPrincipals(parseSeededPolicy(trust, 'trust')).map(localizeArn);
   const max = LIMITS.policy_principal_ids_max;
   if (arns.length > max) {
     const message = `role ${name}: A trust policy can name at most ${max} principals.`;
     throw new KeyspanError('ValidationException', message);
   }
-  const ids = new Map([...former, ...(bindPrincipals(directory, arns) ?? [])]);
-  const bound = [...ids].filter(([arn]) => arns.includes(arn));
-  return bound.length > 0 ? bound : undefined;
+  return arns;
 }
 
 /** Writes a group, a user or a role, unless it is stored like that already. */

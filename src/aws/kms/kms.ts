@@ -45,8 +45,10 @@ import { Visibility } from './keys/visibility.js';
 import { seedConflict, type KeySeed } from './seeds/key-seed.js';
 import { explainSize } from './seeds/seed-creation.js';
 import { FreedAliases, planKey, type KeyPlan } from './seeds/seed-plan.js';
+import { listRebindings, type BoundSeed } from './seeds/seed-rebinding.js';
 import {
   requestAliasMove,
+  requestRebinding,
   requestSeed,
   type AliasMove,
   type SeedOutcome,
@@ -288,6 +290,18 @@ export class Kms implements AsyncDisposable {
     }
     if (actions.includes('CreateKey')) return 'made';
     return actions.length > 0 ? 'updated' : 'present';
+  }
+
+  /**
+   * @see requestRebinding
+   * @returns what needed that
+   */
+  async rebindSeededKey(bound: BoundSeed, call: Call): Promise<string[]> {
+    const names = listRebindings(this.#parts, bound).map(({ name }) => name);
+    for (let isDone = names.length === 0; !isDone;) {
+      isDone = !(await this.#seed(requestRebinding(this.#parts, bound, call))).isPartial;
+    }
+    return names;
   }
 
   /** @see requestAliasMove */

@@ -8,7 +8,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../server.js';
 import { readVariable } from '../../core/processes/environment.js';
 import type { Directory } from '../../auth/directory/directory.js';
-import { checkPrincipalSeed, seedPrincipals } from '../../auth/directory/seed.js';
+import { checkPrincipalSeed, listSeededArns, seedPrincipals } from '../../auth/directory/seed.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { SeedReport } from '../../protocol/seed-rule.js';
@@ -21,7 +21,7 @@ import type { AccountRegion } from './foreign-resources.js';
 import { atPlace } from './seed-errors.js';
 import { describeChanges, warnOfDifferences } from './seed-reports.js';
 import { warnOfAccessKeys, warnOfBreaches, warnOfSeed } from './seed-warnings.js';
-import { planKeys, seedAliases, seedKeys, type KeyTarget } from './seeded-keys.js';
+import { planKeys, rebindKeys, seedAliases, seedKeys, type KeyTarget } from './seeded-keys.js';
 
 /** The installation that receives a seed. */
 export interface SeedTarget {
@@ -176,11 +176,13 @@ const planKeysAndAliases: Planner = async (seed, { served, own, config, signal }
     const message = 'The seed has keys, but this installation has no cluster of its own.';
     throw new KeyspanError('KeyspanConfig', message, withKind('seed-needs-cluster'));
   }
-  const target = { kms: served.kms, usual: own ?? config, signal, skipped: progress.skipped };
+  const listed = listSeededArns(seed.accounts);
+  const { skipped } = progress;
+  const target = { kms: served.kms, usual: own ?? config, listed, signal, skipped };
   const planned = planKeys(seed, target);
   return async () => {
     progress.result = { ...progress.result, ...(await seedKeys(planned, target)) };
-    progress.reports.push(...planned.reports);
+    progress.reports.push(...planned.reports, ...(await rebindKeys(planned, target)));
     await seedAliases(seed, target);
   };
 };
@@ -190,7 +192,7 @@ const planBuckets: Planner = async (seed, { served, own, config }, progress) => 
   if (buckets.length === 0) return NOTHING;
   const { context: s3 } = await served.s3.load();
   const { checkBucket, seedBucket } = await import('./seeded-buckets.js');
-  const target = { s3, usual: own ?? config, unrecorded };
+  const target = { s3, usual: own ?? config, listed: listSeededArns(seed.accounts), unrecorded };
   for (const [at, bucket] of buckets.entries()) {
     await atPlace(`buckets[${at}]`, () => checkBucket(target, bucket));
   }

@@ -23,9 +23,9 @@ const fields = strictObject({
   region: optional(checked(isRegion, 'a region')),
   /** makes SSE-KMS with this key the default: an id, an alias or an ARN */
   kmsKey: optional((value) => toKeyReference(text({ max: 2_048 })(value))),
-  bucketKey: orElse(looseFlag, false),
-  allowSseC: orElse(looseFlag, false),
-  versioning: orElse(looseFlag, false),
+  bucketKey: optional(looseFlag),
+  allowSseC: optional(looseFlag),
+  versioning: optional(looseFlag),
   policy: optional(policy(() => undefined)),
   tags: orElse(tags, []),
 });

@@ -87,7 +87,7 @@ const keySchema = strictObject({
   material: optional(unread),
   materials: optional(unread),
   description: optional(text({ min: 0, max: 8_192 })),
-  enabled: orElse(looseFlag, true),
+  enabled: optional(looseFlag),
   rotation: optional(looseInt({ min: 90, max: LIMITS.kms_rotation_period_max_days })),
   policy: optional(policy((json) => parseSeededPolicy(json, 'key'))),
   tags: optional(tags),
@@ -160,7 +160,7 @@ function seededKey(key: KeyFields): SeededKey {
     ...(replicas.length > 0 && { replicaRegions: replicas }),
     materials: all,
     ...(objection && { objection }),
-    isEnabled: enabled,
+    ...(enabled !== undefined && { isEnabled: enabled }),
     ...(rotationDays !== undefined && { rotationDays }),
     aliases,
     grants,
@@ -198,7 +198,8 @@ export function refuseDuplicates(values: readonly string[], field: string): void
  * @throws SchemaError
  */
 export function readKeys(value: unknown): SeededKey[] {
-  const keys = withKeyIds(keysSchema(value));
+  const given = keysSchema(value);
+  const keys = withKeyIds(given);
   const taken = new Set<string>();
   const take = (name: string, what: string, ...path: readonly string[]): void => {
     if (taken.has(name)) throw new SchemaError(what, path);
@@ -214,7 +215,7 @@ export function readKeys(value: unknown): SeededKey[] {
         });
       }
       take(key.id, 'is a duplicate key id', 'id');
-      return read;
+      return given[at]?.id === undefined ? { ...read, hasDerivedId: true } : read;
     } catch (error) {
       throw error instanceof SchemaError ? error.within(String(at)) : error;
     }

@@ -160,5 +160,5 @@ function toKey(given: Metadata, specs: RegExp): SeededKey {
     ...(isMultiRegionKeyId(id) && { MultiRegion: true }),
   };
   withSchemaErrors(() => readKeyKind(params));
-  return { id, materials: [], isEnabled: true, aliases: [], grants: [], params };
+  return { id, materials: [], aliases: [], grants: [], params };
 }

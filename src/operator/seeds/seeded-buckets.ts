@@ -4,6 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import {
   cannotFollow,
   changeTag,
+  DEFAULT,
   digestPolicy,
   followSeed,
   listTagValues,
@@ -18,6 +19,11 @@ import {
   type UnrecordedChoice,
 } from '../../protocol/seed-rule.js';
 import { bindPrincipals, listPrincipals } from '../../auth/policies/principal-ids.js';
+import {
+  nameRebinding,
+  rebindPrincipals,
+  type ListedPrincipals,
+} from '../../auth/policies/seed-binding.js';
 import { normalizePolicy, readBucketPolicy } from '../../aws/s3/access/bucket-policy.js';
 import { isPublic } from '../../aws/s3/access/public-policy.js';
 import type { S3Context } from '../../aws/s3/context.js';
@@ -30,13 +36,14 @@ export interface BucketTarget {
   readonly s3: Pick<S3Context, 'buckets' | 'identities' | 'simulated'>;
   /** for a bucket that names no account or region */
   readonly usual: AccountRegion;
+  readonly listed: ListedPrincipals;
   readonly unrecorded: UnrecordedChoice | undefined;
 }
 
 /** @throws KeyspanError KeyspanConfig if the bucket cannot follow the seed */
 export async function checkBucket(target: BucketTarget, given: SeededBucket): Promise<void> {
   const bucket = await target.s3.buckets.find(given.name);
-  if (bucket) followBucket(target, bucket, toRecord(target, given));
+  if (bucket) followBucket(target, bucket, given);
 }
 
 /**
@@ -46,13 +53,16 @@ export async function checkBucket(target: BucketTarget, given: SeededBucket): Pr
 export async function seedBucket(target: BucketTarget, given: SeededBucket): Promise<SeedReport[]> {
   const { buckets } = target.s3;
   const record = toRecord(target, given);
-  const seeded = toMemory(listValues(given.name, record));
+  const seeded = toMemory(listWanted(given, record));
   const existing = await buckets.create(given.name, { ...record, seeded });
   if (!existing) return [];
-  let followed = followBucket(target, existing, record);
-  if (!isDeepStrictEqual(followed.record.seeded, existing.seeded)) {
+  let followed = followBucket(target, existing, given);
+  const isChanged = (['seeded', 'principalIds'] as const).some(
+    (field) => !isDeepStrictEqual(followed.record[field], existing[field]),
+  );
+  if (isChanged) {
     await buckets.update(existing, (bucket) => {
-      followed = followBucket(target, bucket, record);
+      followed = followBucket(target, bucket, given);
       return followed.record;
     });
   }
@@ -61,7 +71,8 @@ export async function seedBucket(target: BucketTarget, given: SeededBucket): Pro
 
 /** The record that a new bucket gets. */
 function toRecord({ s3, usual }: BucketTarget, bucket: SeededBucket): BucketRecord {
-  const { name, account = usual.account, region = usual.region, kmsKey: keyId, bucketKey } = bucket;
+  const { name, account = usual.account, region = usual.region, kmsKey: keyId } = bucket;
+  const { bucketKey = false } = bucket;
   const policy = bucket.policy && normalizePolicy(bucket.policy);
   const document = policy === undefined ? undefined : readBucketPolicy(policy, name);
   const algorithm = keyId === undefined ? 'AES256' : 'aws:kms';
@@ -94,6 +105,16 @@ function listValues(name: string, bucket: BucketRecord): SeedValues {
   ]);
 }
 
+const FLAGS = ['bucketKey', 'allowSseC', 'versioning'] as const;
+
+function listWanted(given: SeededBucket, record: BucketRecord): SeedValues {
+  const defaults = FLAGS.filter((flag) => given[flag] === false);
+  return new Map([
+    ...listValues(given.name, record),
+    ...defaults.map((flag) => [flag, DEFAULT] as const),
+  ]);
+}
+
 type Changer = (
   bucket: BucketRecord,
   wanted: BucketRecord,
@@ -118,26 +139,23 @@ const CHANGERS: Readonly<Record<string, Changer>> = {
 };
 
 function followBucket(
-  { unrecorded }: BucketTarget,
+  target: BucketTarget,
   bucket: Bucket,
-  given: BucketRecord,
+  entry: SeededBucket,
 ): { record: BucketRecord; report: SeedReport } {
   const { name } = bucket;
+  const given = toRecord(target, entry);
   for (const field of ['account', 'region'] as const) {
     if (bucket[field] === given[field]) continue;
     throw cannotFollow(field, `The bucket ${name} exists in the ${field} ${bucket[field]}.`);
   }
-  const wanted = listValues(name, given);
+  const wanted = listWanted(entry, given);
   const current = listValues(name, bucket);
   const memory = bucket.seeded ?? rememberUnrecorded(wanted, current);
-  const comparison = { memory, wanted, current, unrecorded };
+  const comparison = { memory, wanted, current, unrecorded: target.unrecorded };
   const following = followSeed(comparison);
   const { changes, undecided } = following;
   let record: BucketRecord = { ...bucket, seeded: rememberFollowed(comparison, following) };
-  // a bucket without a memory may be from a seed that did not bind its policy
-  if (!bucket.seeded && wanted.get('policy') === current.get('policy')) {
-    record = { ...record, principalIds: bucket.principalIds ?? given.principalIds };
-  }
   for (const change of changes) {
     record = { ...record, ...CHANGERS[change.field]?.(record, given, change) };
   }
@@ -146,5 +164,19 @@ function followBucket(
     throw cannotFollow('tags', `The bucket ${name} would have more than ${max} tags.`);
   }
   const changed = changes.map((change) => change.name);
+  const isAsGiven = wanted.get('policy') === current.get('policy');
+  const principalIds = isAsGiven ? rebindPolicy(target, bucket) : undefined;
+  if (principalIds) {
+    record = { ...record, principalIds };
+    changed.push(nameRebinding('policy'));
+  }
   return { record, report: { entry: `bucket/${name}`, changed, undecided } };
+}
+
+function rebindPolicy(
+  { s3, listed }: BucketTarget,
+  { name, policy, principalIds }: Bucket,
+): BucketRecord['principalIds'] {
+  const names = policy === undefined ? [] : listPrincipals(readBucketPolicy(policy, name));
+  return rebindPrincipals(s3.identities, listed, { names, principalIds });
 }

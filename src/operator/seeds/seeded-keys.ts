@@ -8,22 +8,29 @@ import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { SeedReport } from '../../protocol/seed-rule.js';
+import type { ListedPrincipals } from '../../auth/policies/seed-binding.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { KeySeed } from '../../aws/kms/seeds/key-seed.js';
-import { leaveMovedAliases, type KeyPlan } from '../../aws/kms/seeds/seed-plan.js';
+import { leaveMovedAliases, nameEntry, type KeyPlan } from '../../aws/kms/seeds/seed-plan.js';
 import type { AliasMove } from '../../aws/kms/seeds/seed-requests.js';
 import type { AccountRegion } from './foreign-resources.js';
 import type { SeededKey } from './key-schema.js';
-import { withPlace } from './seed-errors.js';
+import { atPlace, withPlace } from './seed-errors.js';
 import type { Seed } from './seed-file.js';
 
 export interface KeyTarget {
   readonly kms: Pick<
     Kms,
-    'planSeededKey' | 'findFreedAliases' | 'seedKey' | 'moveSeededAlias' | 'seedAlias'
+    | 'planSeededKey'
+    | 'findFreedAliases'
+    | 'seedKey'
+    | 'rebindSeededKey'
+    | 'moveSeededAlias'
+    | 'seedAlias'
   >;
   /** for a key that names no account or region */
   readonly usual: AccountRegion;
+  readonly listed: ListedPrincipals;
   /** when aborted, seeding stops after the keys in progress */
   readonly signal: AbortSignal;
   /** if present, it gets the conflicts with stored keys, which are otherwise errors */
@@ -143,6 +150,22 @@ async function seedEntry(
     isMade ||= outcome === 'made';
   }
   return isMade ? 'made' : 'present';
+}
+
+/** Keys are planned before the seed's principals exist, so their plans cannot tell this. */
+export async function rebindKeys(
+  { entries }: PlannedKeys,
+  { kms, listed, signal }: KeyTarget,
+): Promise<SeedReport[]> {
+  const reports: SeedReport[] = [];
+  for (const { place, plans } of entries) {
+    if (signal.aborted) break;
+    for (const { seed } of plans) {
+      const changed = await atPlace(place, () => kms.rebindSeededKey({ seed, listed }, newCall()));
+      reports.push({ entry: nameEntry(seed), changed });
+    }
+  }
+  return reports;
 }
 
 /** Creates the aliases that do not come with their keys, and skips those that it cannot create. */

@@ -44,6 +44,7 @@ const interpose = ({ kms }: KmsFixture, seedKey: Kms['seedKey']): Kms => ({
   findFreedAliases: kms.findFreedAliases.bind(kms),
   moveSeededAlias: kms.moveSeededAlias.bind(kms),
   seedAlias: kms.seedAlias.bind(kms),
+  rebindSeededKey: kms.rebindSeededKey.bind(kms),
   seedKey,
 });
 

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { newTestAccountKeyId } from '../../../src/core/ids.js';
+import { defaultPolicy } from '../../../src/aws/kms/actions/policies.js';
 import { decodeCborItem } from '../../../src/core/cbor/decode.js';
 import { encodeValue } from '../../../src/store/value.js';
-import { iamPrincipal, trusting } from '../../support/aws/principals-fixture.js';
-import { SeededHome } from '../../support/aws/seeded-home.js';
+import { iamPrincipal } from '../../support/aws/principals-fixture.js';
+import { editSeed, SeededHome } from '../../support/aws/seeded-home.js';
 import { ACCOUNT, allow, makePolicy } from '../../support/kms/kms-fixture.js';
 import { refused } from '../../support/refusal.js';
 
@@ -56,8 +57,27 @@ describe('an alias', () => {
 
   test('is not taken from a key that the seed does not list', async () => {
     await using home = await SeededHome.open(withAliases([], ['a']));
-    await expect(home.apply(withKey({ aliases: ['a'] }))).rejects.toThrow('The field aliases');
+    await expect(home.apply(withKey({ aliases: ['a'] }))).rejects.toThrow(
+      'another key. The field aliases',
+    );
   });
+
+  test.each([[['a2', 'a1']], [['a2']], [['a0', 'a1', 'a2']]])(
+    'that no longer comes first in %j is refused with the id to write',
+    async (aliases) => {
+      await using home = await SeededHome.open({ keys: [{ aliases: ['a1', 'a2'] }] });
+      const before = await describeKey(home, 'alias/a1');
+      const refusal = await home.apply({ keys: [{ aliases }] }).catch(String);
+      expect(refusal).toContain('first alias determine');
+      const id = /"id: ([^"]+)"/.exec(refusal)?.[1];
+      await home.apply({ keys: [{ id, aliases }] });
+      const { Aliases } = await home.kms.call('ListAliases', { KeyId: before.KeyId });
+      expect(Aliases.map(({ AliasName }) => AliasName)).toEqual(
+        aliases.map((name) => `alias/${name}`).sort(),
+      );
+      expect((await home.kms.call('ListKeys', {})).Keys).toHaveLength(1);
+    },
+  );
 });
 
 describe('a key', () => {
@@ -115,6 +135,47 @@ describe('a key', () => {
     expect((await describeKey(home)).Description).toBe('b');
     const { NextRotationDate } = await home.kms.call('GetKeyRotationStatus', { KeyId });
     expect(NextRotationDate).toBe(Date.UTC(2041, 0) / 1_000);
+  });
+});
+
+describe('a default that is written out', () => {
+  const SEED = { ...withKey(), buckets: [{ name: 'letters' }] };
+  const Policy = makePolicy({ ...allow(iamPrincipal('root').arn), Sid: 'Own' });
+  const encrypt = (home: SeededHome, fields: object) =>
+    home.changeBucket('letters', ({ encryption }) => ({
+      encryption: { ...encryption, ...fields },
+    }));
+
+  test.each<[string, unknown, (home: SeededHome) => Promise<unknown>]>([
+    ['keys.0.enabled', true, ({ kms }) => kms.call('DisableKey', { KeyId })],
+    [
+      'keys.0.description',
+      '',
+      ({ kms }) => kms.call('UpdateKeyDescription', { KeyId, Description: 'own' }),
+    ],
+    [
+      'keys.0.policy',
+      defaultPolicy(ACCOUNT),
+      ({ kms }) => kms.call('PutKeyPolicy', { KeyId, Policy }),
+    ],
+    ['buckets.0.bucketKey', false, (home) => encrypt(home, { bucketKey: true })],
+    ['buckets.0.allowSseC', false, (home) => encrypt(home, { blocksCustomerKeys: false })],
+    [
+      'buckets.0.versioning',
+      false,
+      (home) => home.changeBucket('letters', () => ({ versioning: 'Enabled' })),
+    ],
+  ])('for %s takes effect once', async (path, value, changeByUser) => {
+    const written = editSeed(SEED, path, value);
+    await using home = await SeededHome.open(SEED);
+    const before = await home.describe();
+    for (const seed of [written, SEED]) expect(await home.apply(seed)).toBe('');
+    await changeByUser(home);
+    expect(await home.apply(written)).toContain('The seed has changed');
+    expect(await home.describe()).toEqual(before);
+    await changeByUser(home);
+    for (const seed of [written, SEED]) expect(await home.apply(seed)).toBe('');
+    expect(await home.describe()).not.toEqual(before);
   });
 });
 
@@ -243,6 +304,23 @@ describe('a home without a record of an earlier seed', () => {
     expect(await home.describe()).toEqual(before);
   });
 
+  test('makes a kept field follow after a seed that has the value of the home', async () => {
+    await using home = await openOld(EARLIER);
+    await home.apply({ ...EDITED, unrecorded: 'keep' });
+    await home.apply(EARLIER);
+    await home.apply(EDITED);
+    await using fresh = await SeededHome.open(EDITED);
+    expect(await home.describe()).toEqual(await fresh.describe());
+  });
+
+  test("takes an access key's edited secret", async () => {
+    const edited = withAlice({ ...ACCESS_KEY, secret: 'new' });
+    await using home = await openOld(withAlice(ACCESS_KEY));
+    await home.apply(edited);
+    await using fresh = await SeededHome.open(edited);
+    expect(await home.describe()).toEqual(await fresh.describe());
+  });
+
   test('is quiet if it matches the file, and follows the next edit', async () => {
     await using home = await openOld(EARLIER);
     expect(await home.apply(EARLIER)).toBe('');
@@ -258,43 +336,5 @@ describe('a home without a record of an earlier seed', () => {
     await using home = await openOld(withKey({ policy: toText('Own') }), { seedPolicy });
     expect(await home.apply(withKey({ policy: toText('First') }))).toBe('');
     expect(await home.apply(withKey({ policy: toText('Second') }))).toMatch(/changed .*: policy$/);
-  });
-});
-
-describe('a seeded policy is bound to its principals', () => {
-  const SECOND = iamPrincipal('role/second').arn;
-  const roles = [{ name: 'first', trust: trusting([BOB.arn, SECOND]) }, { name: 'second' }];
-  const policy = makePolicy({ ...allow(BOB.arn, 's3:*'), Resource: 'arn:aws:s3:::letters' });
-  const SEED = {
-    ...inAccount({ roles, users: [{ name: 'bob' }] }),
-    buckets: [{ name: 'letters', policy }],
-  };
-  const ASSUME = { RoleArn: iamPrincipal('role/first').arn, RoleSessionName: 'bob' };
-  const assume = ({ iam }: SeededHome) => iam.call('AssumeRole', ASSUME, BOB);
-
-  test('wherever they are in the file', async () => {
-    await using home = await SeededHome.open(SEED);
-    const { directory } = home.iam;
-    const bob = [BOB.arn, directory.user(ACCOUNT, 'bob')?.id];
-    const second = [SECOND, directory.role(ACCOUNT, 'second')?.id];
-    expect(new Set(directory.role(ACCOUNT, 'first')?.principalIds)).toEqual(new Set([bob, second]));
-    expect((await home.buckets.find('letters'))?.principalIds).toEqual([bob]);
-    await expect(assume(home)).resolves.toHaveProperty('Credentials');
-  });
-
-  test('so a namesake is trusted only once the seed is applied while it exists', async () => {
-    await using home = await SeededHome.open(SEED);
-    await home.iam.call('DeleteUser', { UserName: 'bob' });
-    await home.apply(inAccount({ roles }));
-    await home.iam.call('CreateUser', { UserName: 'bob' });
-    await expect(assume(home)).rejects.toThrow('not authorized');
-    await home.apply(SEED);
-    await expect(assume(home)).resolves.toHaveProperty('Credentials');
-  });
-
-  test('and trusts one that is created later by its name', async () => {
-    await using home = await SeededHome.open(inAccount({ roles }));
-    await home.iam.call('CreateUser', { UserName: 'bob' });
-    await expect(assume(home)).resolves.toHaveProperty('Credentials');
   });
 });

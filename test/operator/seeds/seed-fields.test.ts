@@ -15,7 +15,7 @@ const READ_ONLY = 'arn:aws:iam::aws:policy/ReadOnlyAccess';
 
 const GROUP = { path: '/first/', policies: { own: policy('kms:Sign') }, attached: [ADMIN] };
 const PRINCIPAL = { ...GROUP, tags: { team: 'first' }, boundary: ADMIN };
-const GRANT = { grantee: arn('user/alice'), operations: ['Decrypt'] };
+const GRANT = { grantee: arn('user/carol'), operations: ['Decrypt'] };
 
 const SEED = {
   accounts: {

@@ -111,7 +111,7 @@ keys:
   test('a key with only its id, in JSON', async () => {
     expect(await parseSeed(seedWithKey({}))).toEqual({
       accounts: NONE,
-      keys: [{ id: ID, materials: [], isEnabled: true, aliases: [], grants: [], params: {} }],
+      keys: [{ id: ID, materials: [], aliases: [], grants: [], params: {} }],
     });
   });
 
@@ -137,7 +137,6 @@ keys:
       id: MRK,
       replicaRegions: ['eu-west-1'],
       materials: [],
-      isEnabled: true,
       aliases: [],
       grants: [],
       params: { MultiRegion: true },

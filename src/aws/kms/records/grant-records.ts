@@ -20,7 +20,7 @@ import { GRANT_OPERATIONS } from '../../../protocol/aws/kms-fields.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Entry } from '../../../store/store.js';
 import { decodeValue, encodeValue, pickFields } from '../../../store/value.js';
-import { principalIdsSchema } from '../../../auth/policies/principal-ids.js';
+import { principalIdsSchema, type PrincipalIds } from '../../../auth/policies/principal-ids.js';
 
 /** The stored records of grants, and their parsed versions in the cache. */
 const GRANT_VERSION = 3;
@@ -174,6 +174,14 @@ export function addSuccessor(older: StoredGrant, grant: GrantRecord): CommitPart
       { op: 'put', key: path, value: encodeGrant(grant) },
       { op: 'put', key: older.path, value: encodeGrant(older) },
     ],
+  };
+}
+
+/** The part of a commit that binds a grant to other unique ids. */
+export function bindGrant(grant: StoredGrant, principalIds: PrincipalIds): CommitPart {
+  return {
+    compares: [{ key: grant.path, modRevision: grant.modRevision }],
+    writes: [{ op: 'put', key: grant.path, value: encodeGrant({ ...grant, principalIds }) }],
   };
 }
 

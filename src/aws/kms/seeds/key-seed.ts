@@ -15,6 +15,8 @@ import type { KmsContext } from '../requests/request.js';
 /** A key with fixed id and material, for test fixtures. */
 export interface KeySeed {
   readonly id: KmsKeyId;
+  /** whether the file gives no id */
+  readonly hasDerivedId?: boolean | undefined;
   readonly account: string;
   /** what its ARN has in place of the account */
   readonly arnAccount?: string | undefined;
@@ -30,7 +32,8 @@ export interface KeySeed {
    * generates one, unless the key's origin is EXTERNAL
    */
   readonly materials: readonly Uint8Array[];
-  readonly isEnabled: boolean;
+  /** by default, it is enabled */
+  readonly isEnabled?: boolean | undefined;
   /** the period of automatic rotation in days; absent: not enabled */
   readonly rotationDays?: number | undefined;
   /** the first automatic rotation in seconds since 1970; by default after one period */
@@ -96,16 +99,23 @@ export const otherMaterial = ({ id, account, region }: KeySeed, field: string): 
 /** @throws the errors of CreateAlias, and KeyspanConfig */
 export function requireFreeAliases(
   { records }: KmsContext,
-  { account, region }: KeySeed,
+  { id, hasDerivedId, account, region, primaryRegion }: KeySeed,
   names: readonly string[],
 ): void {
   for (const name of names) {
     checkAliasName(name);
-    if (!records.alias(account, region, name)) continue;
+    const alias = records.alias(account, region, name);
+    if (!alias) continue;
     const reason = `The alias ${aliasArn(region, account, name)} already refers to another key.`;
-    throw cannotFollow('aliases', reason);
+    const isNew = primaryRegion === undefined && !records.key(account, region, id);
+    const advice = hasDerivedId && isNew ? ` ${adviseId(alias.target)}` : '';
+    throw cannotFollow('aliases', reason + advice);
   }
 }
+
+const adviseId = (id: string): string =>
+  "Without `id`, an entry's account, region and first alias determine its id, so this entry is a " +
+  `new key. If you mean the existing key, add "id: ${id}" to the entry.`;
 
 /** A rotation whose date has passed is due now. */
 export function scheduleRotation(

@@ -58,11 +58,15 @@ const changePolicy: Changer = ({ kms, request, seed, key }) => {
   const { Policy = defaultPolicy(key.account) } = seed.params;
   const options = { key, keyArn: key.arn, bypassLockoutCheck: true, isSeeded: true };
   const principalIds = checkPolicy(kms, Policy, request, options);
-  const params = { KeyId: key.arn, Policy, BypassPolicyLockoutSafetyCheck: true };
-  return [{ fields: { policy: Policy, principalIds }, call: { action: 'PutKeyPolicy', params } }];
+  return [{ fields: { policy: Policy, principalIds }, call: describePolicy(key, Policy) }];
 };
 
-const changeState: Changer = ({ seed: { isEnabled }, key }) => {
+export const describePolicy = ({ arn }: StoredKey, Policy: string): SeedCall => ({
+  action: 'PutKeyPolicy',
+  params: { KeyId: arn, Policy, BypassPolicyLockoutSafetyCheck: true },
+});
+
+const changeState: Changer = ({ seed: { isEnabled = true }, key }) => {
   if (key.state === 'PendingImport') throw cannotFollow('enabled', `${key.arn} is pending import.`);
   const action = isEnabled ? 'EnableKey' : 'DisableKey';
   const state = isEnabled ? 'Enabled' : 'Disabled';
@@ -125,7 +129,7 @@ const createGrant: Changer = ({ kms, seed, key }, { element }) => {
   return [{ part, call: describeGrant(key, grant) }];
 };
 
-function describeGrant({ arn }: StoredKey, grant: GrantRecord): SeedCall {
+export function describeGrant({ arn }: StoredKey, grant: GrantRecord): SeedCall {
   const { equals, subset } = grant.constraints;
   const params = {
     KeyId: arn,

@@ -105,7 +105,7 @@ export async function seedKey(
   const key: KeyRecord = {
     ...base,
     createdAt: first.createdAt,
-    state: seed.isEnabled ? 'Enabled' : 'Disabled',
+    state: seed.isEnabled === false ? 'Disabled' : 'Enabled',
     currentMaterial: current.id,
     rotation: scheduleRotation(seed, now),
     ...(isImported && { imported: summarizeImports(materials, now) }),
@@ -156,7 +156,7 @@ async function seedReplica(
   assert(primary, 'a key is seeded before its replicas');
   // unlike ReplicateKey, a seed replicates a disabled key, because it may have disabled it itself
   if (primary.state !== 'Disabled') requireState(primary, REPLICATION_ACTIONS.ReplicateKey);
-  const own: KeyRecord = { ...base, state: seed.isEnabled ? 'Enabled' : 'Disabled' };
+  const own: KeyRecord = { ...base, state: seed.isEnabled === false ? 'Disabled' : 'Enabled' };
   const replica = await addReplica(kms, call, primary, own, (record) =>
     joinParts(...aliasAndGrantParts(kms, record, seed), SEED_SIZE),
   );

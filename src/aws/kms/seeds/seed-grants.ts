@@ -44,6 +44,9 @@ const laterGrantPrefix = (key: GrantKey): string =>
 export const laterGrantId = (key: GrantKey): GrantId =>
   (laterGrantPrefix(key) + randomBytes(RANDOM_BYTES).toString('hex')) as GrantId;
 
+export const listGrantPrincipals = ({ grantee, retiring }: GrantTerms): string[] =>
+  [grantee ?? [], retiring ?? []].flat();
+
 /** Builds a grant that the account's root issues, bound to the principals that exist now. */
 export function buildGrant(
   { identities }: KmsContext,
@@ -51,8 +54,7 @@ export function buildGrant(
   given: GrantTerms & Pick<GrantRecord, 'id' | 'createdAt' | 'rewoundMs'>,
 ): GrantRecord {
   const terms = localizeTerms(given);
-  const names = [terms.grantee ?? [], terms.retiring ?? []].flat();
-  const principalIds = bindPrincipals(identities, names);
+  const principalIds = bindPrincipals(identities, listGrantPrincipals(terms));
   return { ...given, ...terms, principalIds, key: key.id, issuer: rootArn(key.account) };
 }
 

@@ -52,7 +52,7 @@ function planChanges(
   const comparison = compareWithSeed(kms, key, seed);
   const following = followSeed(comparison);
   const { changes, undecided } = following;
-  const entry = seed.primaryRegion ? `key/${key.id} in ${key.region}` : `key/${key.id}`;
+  const entry = nameEntry(seed);
   const withdrawn = changes.filter(({ step }) => step === 'withdraw');
   const withdrawnAliases = withdrawn.flatMap(({ field, element }) =>
     field === 'aliases' ? element : [],
@@ -76,6 +76,10 @@ function planChanges(
   const report = { entry, changed: names, undecided, kept };
   return { seed, isSettled: false, report, newAliases, withdrawnAliases };
 }
+
+/** The key, as a seed's report names it. */
+export const nameEntry = ({ id, region, primaryRegion }: KeySeed): string =>
+  primaryRegion ? `key/${id} in ${region}` : `key/${id}`;
 
 const listNames = (changes: readonly SeedChange[]): string[] => changes.map(({ name }) => name);
 

@@ -21,6 +21,7 @@ import type { KmsContext, KmsRequest, RelatedCall } from '../requests/request.js
 import { findSeeded, requireFreeAliases, type KeySeed } from './key-seed.js';
 import { buildKeyChange, type SeedCall } from './seed-changes.js';
 import { findSeededPrimary, seedKey } from './seed-creation.js';
+import { listRebindings, type BoundSeed } from './seed-rebinding.js';
 import { compareWithSeed, nameAlias } from './seed-values.js';
 
 /** `updated` is for a key that was present, and has been changed. */
@@ -88,6 +89,22 @@ async function followKey(
   await kms.records.change(request.call, part);
   const done = calls.map((made) => toRelatedCall(seed, made, request.call));
   return { calls: done, isPartial: deferred.length > 0 };
+}
+
+/** Binds a key's policy and grants to the principals that exist now. */
+export function requestRebinding(kms: KmsContext, bound: BoundSeed, call: Call): SeedRequest {
+  const { seed } = bound;
+  const run = async (): Promise<SeedProgress> => {
+    kms.records.settleKey(seed);
+    const all = listRebindings(kms, bound);
+    if (all.length === 0) return NOTHING_DONE;
+    const taken = all.slice(0, COMMIT_CHANGES_MAX);
+    await kms.records.change(call, joinParts(...taken.map(({ part }) => part)));
+    kms.records.settleKey(seed);
+    const calls = taken.map((rebinding) => toRelatedCall(seed, rebinding.call, call));
+    return { calls, isPartial: taken.length < all.length };
+  };
+  return { request: requestCreation(seed, call), run };
 }
 
 /** An alias that a seed takes from one of its keys, and gives to another. */

@@ -1,6 +1,7 @@
 // Describes a seed's key and a stored key in the terms of src/protocol/seed-rule.ts.
 import type { MaterialId } from '../../../core/ids.js';
 import {
+  DEFAULT,
   digestPolicy,
   digestValue,
   listTagValues,
@@ -27,7 +28,7 @@ import { listSeededGrants, nameGrant } from './seed-grants.js';
 interface Settings {
   readonly description: string | undefined;
   readonly policy: string | undefined;
-  readonly isEnabled: boolean;
+  readonly isEnabled: boolean | undefined;
   readonly rotationDays: number | undefined;
   readonly tags: readonly Tag[];
   readonly aliases: readonly string[];
@@ -36,13 +37,15 @@ interface Settings {
 
 export const nameAlias = (alias: string): string => `aliases.${alias}`;
 
+const toPolicyValue = (account: string, digest: string): string =>
+  digest === digestPolicy(defaultPolicy(account)) ? DEFAULT : digest;
+
 function listSettings({ account, primaryRegion }: KeySeed, settings: Settings): NamedValue[] {
   const { description, policy, isEnabled, rotationDays, tags, aliases, grants } = settings;
-  const isDefaultPolicy = policy === undefined || policy === defaultPolicy(account);
   return [
-    ['description', description ? digestValue(description) : undefined],
-    ['policy', isDefaultPolicy ? undefined : digestPolicy(policy)],
-    ['enabled', presentIf(!isEnabled)],
+    ['description', description === '' ? DEFAULT : description && digestValue(description)],
+    ['policy', policy && toPolicyValue(account, digestPolicy(policy))],
+    ['enabled', isEnabled ? DEFAULT : presentIf(isEnabled === false)],
     // all regions share the rotation, so only the primary key's seed has it
     ['rotation', primaryRegion === undefined ? rotationDays?.toString() : undefined],
     ...listTagValues(tags),
@@ -83,7 +86,8 @@ function listCurrent(
 ): SeedValues {
   const settings = listSettings(seed, {
     description: key.description,
-    policy: key.policy,
+    // most keys have this one, which then needs no digest
+    policy: key.policy === defaultPolicy(key.account) ? undefined : key.policy,
     isEnabled: key.state !== 'Disabled',
     rotationDays: key.rotation?.periodDays,
     tags: key.tags,
@@ -108,7 +112,8 @@ export function compareWithSeed(kms: KmsContext, key: StoredKey, seed: KeySeed):
 }
 
 /** Versions 6 and 7 of a key's record remember the seed's policy, and nothing else. */
-function migrateMemory({ seedPolicy }: StoredKey, memory: SeedMemory): SeedMemory {
+function migrateMemory({ account, seedPolicy }: StoredKey, memory: SeedMemory): SeedMemory {
   if (seedPolicy === undefined) return memory;
-  return rememberValue(memory, 'policy', seedPolicy === 'none' ? undefined : seedPolicy);
+  const value = seedPolicy === 'none' ? undefined : toPolicyValue(account, seedPolicy);
+  return rememberValue(memory, 'policy', value);
 }
