@@ -31,3 +31,7 @@
   test: the service of the tutorial fails the drill, and passes once it reconnects
   failure: rows have this cause
   upgrading: Rows with one cause share a block
+- file: test/kits/projects.slow.test.ts
+  test: a project of uv
+  failure: keyspan.config.yaml was not read
+  upgrading: reads the `keyspan.config.yaml` in pytest's root folder

@@ -32,6 +32,13 @@ const TOOLCHAINS = [
  * @type {[RegExp, string][]}
  */
 const RAISED_VERSIONS = [
+  // conda-forge lacks these packages for today's Python
+  [
+    /tools = condaPackages\('python=3\.12', 'pip', (.*)\);\n.*\n.*\n/g,
+    `const python = await import('../support/programs/current-python.js');
+    tools = python.pypiPackages([$1]);
+    python.extendEnvironment(tools, join(folder, 'venv'));\n`,
+  ],
   [/(?<=python=|PYTHON = ')3\.12/g, '3.15'],
   [/(?<=\bgo |\\ngo )1\.19\b/g, '1.27'],
   [/(?<=junit-jupiter(?::|<\/artifactId>\s*<version>))5[\d.]+/g, '6.1.3'],
