@@ -20,6 +20,8 @@ sha256() { if have sha256sum; then sha256sum "$@"; else shasum -a 256 "$@"; fi; 
 check_node() {
   local version
   have node || die "Node.js >= $NODE_MAJOR is missing: https://nodejs.org/en/download"
+  # the official builds need this library, which a minimal system lacks
+  node --version >/dev/null 2>&1 || install_tools libatomic.so.1
   version=$(node --version)
   version=${version#v}
   ((${version%%.*} >= NODE_MAJOR)) ||
@@ -51,6 +53,8 @@ package_of() {
     dnf:p11-kit-client.so) printf /usr/lib64/pkcs11/p11-kit-client.so ;;
     brew:p11-kit-client.so) printf p11-kit ;;
     *:p11-kit-client.so) printf p11-kit-server ;;
+    apt-get:libatomic.so.1) printf libatomic1 ;;
+    *:libatomic.so.1) printf libatomic ;;
     apt-get:pkcs11-engine) printf libengine-pkcs11-openssl ;;
     brew:pkcs11-engine) printf libp11 ;;
     *:pkcs11-engine) printf openssl-pkcs11 ;;
@@ -169,7 +173,7 @@ missing_tools() {
   for tool in "$@"; do
     case $tool in
       softhsm2-util) have_softhsm || printf '%s ' "$tool" ;;
-      p11-kit-client.so) have_library p11-kit-client.so || printf '%s ' "$tool" ;;
+      p11-kit-client.so | libatomic.so.1) have_library "$tool" || printf '%s ' "$tool" ;;
       openssl.h) have_header openssl/evp.h || printf '%s ' "$tool" ;;
       pkcs11.h) have_header p11-kit-1/p11-kit/pkcs11.h || printf '%s ' "$tool" ;;
       ld-linux.so.2) [[ -f /lib32/libc.so.6 ]] || printf '%s ' "$tool" ;;

@@ -69,6 +69,20 @@ test.for([
   expect(stderr.includes(`JDK ${version} is too old. Put JDK 25 or newer`)).toBe(code === 1);
 });
 
+test.for([
+  ['cannot start without it', 'false', 'libatomic.so.1\n'],
+  ['starts', 'true', ''],
+])('check_node installs libatomic only if needed: Node.js %s', ([, starts, installed]) => {
+  const script = `set -euo pipefail; source "$0"; starts=${starts}
+    node() { $starts && echo v26.0.0; }
+    npm() { true; }
+    install_tools() { echo "$@"; starts=true; }
+    check_node`;
+  const args = ['--norc', '-c', script, packageFile('scripts/lib.sh')];
+  const { status, stdout } = spawnSync('/bin/bash', args, { encoding: 'utf8' });
+  expect([status, stdout]).toEqual([0, installed]);
+});
+
 describe('missing packages', () => {
   const APT = 'apt-get install -y --no-install-recommends';
 
