@@ -80,6 +80,7 @@ does not take, but refuses one that it knows under another name:
 | \`DestinationEncryptionAlgorithm\` | \`decrypt\`, \`encrypt\` | \`EncryptionAlgorithm\` |
 | a grant's \`Constraints\` | the methods that take a context | \`EncryptionContext\` |
 | \`CustomKeyStoreName\` | \`updateCustomKeyStore\` | \`NewCustomKeyStoreName\` |
+| \`PendingDeletionWindowInDays\` | \`scheduleKeyDeletion\` | \`PendingWindowInDays\` |
 | \`NextMarker\` | the methods that list | \`Marker\` |
 
 Rename the field, or give the parameter the same value. The algorithm \`SYMMETRIC_DEFAULT\` needs

@@ -144,16 +144,40 @@ describe.each([encryptStream, decryptStream])('%o', (convert) => {
     );
   });
 
-  test('ends a pipeline that shares its signal', async () => {
+  test.each([
+    ['the signal of both', { ofCall: true, ofPipeline: true }],
+    ["the call's signal", { ofCall: true }],
+    ["the pipeline's signal", { ofPipeline: true }],
+    ['a sink that fails', {}],
+  ])('a pipeline with a stalled source ends for %s', async (_cause, { ofCall, ofPipeline }) => {
     const [kms, controller] = [createKms(), new AbortController()];
     const { signal } = controller;
     const { source } = SOURCES['a Node.js stream'](SHORT);
     const sink = new Writable({ write: (_chunk, _encoding, done) => done() });
-    const piped = pipeline(convert(kms, source, { ...REQUIRED, signal }), sink, { signal });
+    const output = convert(kms, source, { ...REQUIRED, ...(ofCall && { signal }) });
+    const piped = pipeline(output, sink, { ...(ofPipeline && { signal }) });
     await kms.called;
+    await setImmediate();
     controller.abort();
+    if (!ofCall && !ofPipeline) sink.destroy(signal.reason);
     await expect(piped).rejects.toMatchObject({ name: 'AbortError' });
-    expect([source.destroyed, sink.writableFinished]).toEqual([true, false]);
+    await setImmediate();
+    expect([source.destroyed, sink.writableFinished, kms.key]).toEqual([true, false, WIPED]);
+  });
+
+  test.each([
+    ['a stream', () => new PassThrough().resume()],
+    ['a function', () => buffer],
+    ['a web stream', () => new WritableStream()],
+  ])('a pipeline into %s passes on its end, and its failure', async (_sink, createSink) => {
+    await pipeline(convert(createKms(), LONG, REQUIRED), createSink());
+    const failing = (async function* () {
+      yield LONG.subarray(0, 3 * CHUNK_BYTES);
+      throw REASON;
+    })();
+    await expect(pipeline(convert(createKms(), failing, REQUIRED), createSink())).rejects.toBe(
+      REASON,
+    );
   });
 
   test('destroys a stalled source with the Readable that reads the output', async () => {

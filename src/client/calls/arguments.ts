@@ -112,7 +112,9 @@ export function isPlainObject(value: unknown): value is Readonly<Fields> {
 export function readContext(where: string, context: unknown): Record<string, string> {
   if (!isMap(context) && !isPlainObject(context))
     throw usageError(`${where} must be a plain object or a Map.`);
-  const pairs = isMap(context) ? [...context] : Object.entries(context);
+  const pairs = isMap(context)
+    ? [...context]
+    : Object.getOwnPropertyNames(context).map((name) => [name, context[name]]);
   for (const [name, value] of pairs) {
     if (typeof name !== 'string') throw usageError(`The names in ${where} must be strings.`);
     if (typeof value !== 'string') throw usageError(`${name} in ${where} must be a string.`);

@@ -20,6 +20,7 @@ const PARAMETERS: ReadonlyMap<string, readonly string[]> = new Map([
   ['DestinationEncryptionAlgorithm', ['EncryptionAlgorithm']],
   ['Constraints', ['EncryptionContext', 'SourceEncryptionContext']],
   ['CustomKeyStoreName', ['NewCustomKeyStoreName']],
+  ['PendingDeletionWindowInDays', ['PendingWindowInDays']],
   ['NextMarker', ['Marker']],
 ]);
 

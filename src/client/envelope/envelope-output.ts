@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { OwnedSource, type ByteSource } from './envelope-source.js';
 
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -30,10 +31,11 @@ const closedEarly = (): Error =>
   new DOMException('The output was closed before its end.', 'AbortError');
 
 /**
- * A generator function would not do, because its `return` waits for a pending `next`. A read that
- * is cut short always fails, so that no reader takes a part of the output for the whole.
+ * A generator function would not do, because its `return` waits for a pending `next`. It is also a
+ * stream, because `pipeline` tells only a stream that it has given up. A read that is cut short
+ * always fails, so that no reader takes a part of the output for the whole.
  */
-class Output implements AsyncGenerator<Chunk> {
+class Output extends Readable implements AsyncGenerator<Chunk> {
   readonly #source: OwnedSource;
   readonly #signal: AbortSignal | undefined;
   readonly #ended = new AbortController();
@@ -42,6 +44,7 @@ class Output implements AsyncGenerator<Chunk> {
   #isClosed = false;
 
   constructor(source: OwnedSource, conversion: Conversion) {
+    super({ objectMode: true, highWaterMark: 1 });
     this.#source = source;
     this.#signal = conversion.signal;
     this.#chunks = conversion.run(source.read(this.#ended.signal), this.#ended.signal);
@@ -73,12 +76,24 @@ class Output implements AsyncGenerator<Chunk> {
     throw error;
   }
 
-  [Symbol.asyncIterator](): this {
+  override [Symbol.asyncIterator](): this {
     return this;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override async [Symbol.asyncDispose](): Promise<void> {
     await this.#close();
+  }
+
+  override _read(): void {
+    this.next().then(
+      ({ done, value }) => this.push(done ? null : value),
+      (error: Error) => this.destroy(error),
+    );
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    // a later read fails, because the output has not ended
+    void this.#stop(error ?? closedEarly()).then(() => done(error));
   }
 
   #close(): Promise<unknown> {

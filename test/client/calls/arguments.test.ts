@@ -57,6 +57,7 @@ test.each([
     'signature must',
     ({ session }) => session.share({ approval: { signatures: [{ signature: '' }] } }),
   ],
+  ['EncryptionContext must be a string', withContext(Object.defineProperty({}, 'a', {}))],
   ['plain object or a Map', withContext(Promise.resolve({}))],
   ['plain object or a Map', withContext(new URLSearchParams('tenant=a'))],
   ['plain object or a Map', withContext(Object.create({ tenant: 'a' }))],

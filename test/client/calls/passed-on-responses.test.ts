@@ -52,6 +52,7 @@ test('a response is accepted, unless a field of it has another name in the reque
       "GenerateDataKeyPairWithoutPlaintext refuses Constraints. Use EncryptionContext instead.",
       "GenerateDataKeyWithoutPlaintext refuses Constraints. Use EncryptionContext instead.",
       "ReEncrypt refuses KeyId. Use SourceKeyId instead.",
+      "ScheduleKeyDeletion refuses PendingDeletionWindowInDays. Use PendingWindowInDays instead.",
       "UpdateCustomKeyStore refuses CustomKeyStoreName. Use NewCustomKeyStoreName instead.",
     ]
   `);
