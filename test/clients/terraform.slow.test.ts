@@ -1,9 +1,10 @@
 // In CI, test/aws covers the actions that the provider calls.
 // @module-tag python
-import { DescribeBackupsCommand } from '@aws-sdk/client-cloudhsm-v2';
+import { DescribeBackupsCommand, type Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import {
   DescribeCustomKeyStoresCommand,
   DescribeKeyCommand,
+  EncryptCommand,
   KMSClient,
   ListKeysCommand,
 } from '@aws-sdk/client-kms';
@@ -18,11 +19,14 @@ import { Ec2Client } from '../support/aws/ec2-client.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { query } from '../support/aws/query-client.js';
-import { blocksByHeading } from '../support/manual/recipes.js';
+import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { startProvider } from '../support/programs/terraform-provider.js';
+import { step } from '../support/step.js';
 
 const PAGE = 'docs/guides/aws-endpoint.md';
 const EXAMPLE = 'examples/terraform';
+const README = `${EXAMPLE}/README.md`;
+const PATIENT = { timeout: 120_000 };
 const read = (path: string): string => readFileSync(packageFile(path), 'utf8');
 const readConfiguration = (folder: string): string =>
   readdirSync(packageFile(folder))
@@ -127,27 +131,110 @@ async function runConfiguration(): Promise<void> {
   await expectNothingLeft(account, ['AWSServiceRoleForKeyManagementServiceMultiRegionKeys']);
 }
 
-/** Runs the commands of the example's README, and looks at the account before the last one. */
+/** Does what the runbook's stage `restore` does. Its HSMs have the other order of zones. */
+async function restoreCluster(account: CloudHsmAccount, old: Cluster): Promise<string> {
+  const backup = await callOperator(account.daemon.home, 'BackupCreate', {
+    cluster: old.ClusterId,
+  });
+  const { ClusterId = '' } = await account.create({
+    SourceBackupId: backup.id,
+    SubnetIds: Object.values(old.SubnetMapping ?? {}),
+  });
+  await expect.poll(() => account.cluster(ClusterId), PATIENT).toMatchObject({ State: 'ACTIVE' });
+  for (const [at, zone] of ['b', 'a'].entries()) {
+    await account.createHsm(ClusterId, { AvailabilityZone: `${REGION}${zone}` });
+    await account.active(ClusterId, at + 1);
+  }
+  return ClusterId;
+}
+
+/** The requests of the runbook's stage `move`. */
+const MOVE = `
+  store=$(terraform output -raw key_store_id)
+  aws kms disconnect-custom-key-store --custom-key-store-id "$store"
+  CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:only-for-tests-1 cloudhsm-cli user change-password \\
+    --username kmsuser --role crypto-user --password after-the-move --cluster-id "$NEW_CLUSTER"
+  aws kms update-custom-key-store --custom-key-store-id "$store" \\
+    --cloud-hsm-cluster-id "$NEW_CLUSTER" --key-store-password after-the-move
+  sh steps.sh connect "$store"`;
+
+async function retireCluster(account: CloudHsmAccount, old: Cluster): Promise<void> {
+  for (const { HsmId } of old.Hsms ?? []) await account.deleteHsm(old.ClusterId, { HsmId });
+  await account.active(old.ClusterId, 0);
+  await account.delete(old.ClusterId);
+  await expect.poll(() => account.clusters(), PATIENT).toHaveLength(1);
+}
+
+/** Runs the commands of the example's README, with a move of the key store in between. */
 async function runExample(): Promise<void> {
   await using account = await CloudHsmAccount.open();
   const shell = await OfflineShell.open({ prefix, home: account.daemon.home.root });
   cpSync(packageFile(EXAMPLE), shell.folder, { recursive: true });
-  const [, commands = ''] = [
-    ...read(`${EXAMPLE}/README.md`).matchAll(/^```sh\n([^]*?)\n```/gm),
-  ].map(([, block]) => block);
+  const recipe = loadRecipes(README);
+  const commands = recipe('CloudHSM and a custom key store with Terraform', 1);
   const [setup = '', ...steps] = commands.split('\n');
   // unlike Terraform, the AWS CLI would use the shell's proxy even for loopback addresses
   const env = { ...(await startProvider(shell, prefix, setup)), NO_PROXY: '127.0.0.1' };
-  const aws = await awsCli();
-  const run = (lines: readonly string[]): Promise<string> =>
-    shell.run([`PATH=${aws}:$PATH`, setup, ...lines].join('\n'), env);
+  const start = `PATH=${await awsCli()}:$PATH\n${setup}`;
+  const run = (script: string, more = {}): Promise<string> =>
+    shell.run(`${start}\n${script}`, { ...env, ...more });
+  /** Returns the output in one line, because Terraform wraps its errors. */
+  const fail = async (script: string): Promise<string> => {
+    const { code, stdout } = await shell.start(`${start}\n${script}`, env).ended;
+    expect(code, stdout).toBe(1);
+    return stdout.replaceAll(/\s+/g, ' ');
+  };
 
-  await run(steps.slice(0, -1));
-  const [cluster] = await account.clusters();
-  const hsms = cluster?.Hsms?.map(({ State, EniIp }) => `${State} ${EniIp?.slice(0, 7)}`).sort();
-  expect([cluster?.State, hsms]).toEqual(['ACTIVE', ['ACTIVE 10.42.0', 'ACTIVE 10.42.1']]);
-  expect(await run(['terraform output -raw key_store_state'])).toBe('CONNECTED');
-  await run(steps.slice(-1));
+  await run(steps.slice(0, -1).join('\n'));
+  const [old = {}] = await account.clusters();
+  const hsms = old.Hsms?.map(({ State, EniIp }) => `${State} ${EniIp?.slice(0, 7)}`).sort();
+  expect([old.State, hsms]).toEqual(['ACTIVE', ['ACTIVE 10.42.0', 'ACTIVE 10.42.1']]);
+  expect(await run('terraform output -raw key_store_state')).toBe('CONNECTED');
+
+  shell.write('key.tf', blocksByHeading(README, 'hcl').get('Add a key')?.[0] ?? '');
+  await run('terraform apply -auto-approve');
+  const kms = kmsClient(account);
+  const { Keys: [{ KeyId } = {}] = [] } = await kms.send(new ListKeysCommand({}));
+  const NEW_CLUSTER = await restoreCluster(account, old);
+  const expectStore = async (KeyState: string): Promise<void> => {
+    const { CustomKeyStores } = await kms.send(new DescribeCustomKeyStoresCommand({}));
+    expect(CustomKeyStores).toMatchObject([
+      { ConnectionState: 'CONNECTED', CloudHsmClusterId: NEW_CLUSTER },
+    ]);
+    const { KeyMetadata } = await kms.send(new DescribeKeyCommand({ KeyId }));
+    expect(KeyMetadata?.KeyState).toBe(KeyState);
+    const { Hsms } = await account.cluster(NEW_CLUSTER);
+    expect(Hsms).toMatchObject([{ State: 'ACTIVE' }, { State: 'ACTIVE' }]);
+  };
+
+  await step('a move leaves the plan empty', async () => {
+    await run(`${MOVE}\nterraform plan -detailed-exitcode`, { NEW_CLUSTER });
+  });
+  await step('Terraform takes over the restored cluster, and leaves the old one', async () => {
+    const approval = { TF_CLI_ARGS_apply: '-auto-approve' };
+    const output = await run(recipe('After a move'), { NEW_CLUSTER, ...approval });
+    expect(output.match(/(?<=# )\S+(?= (?:must be replaced|will be destroyed))/g)).toEqual([
+      'terraform_data.activation',
+    ]);
+    expect((await account.cluster(old.ClusterId)).Hsms).toHaveLength(2);
+    await retireCluster(account, old);
+    await run('terraform plan -detailed-exitcode');
+    expect(await run('terraform output -raw cluster_id')).toBe(NEW_CLUSTER);
+  });
+  await step('neither apply nor destroy takes the key or its cluster', async () => {
+    const replace = 'terraform apply -auto-approve -replace aws_cloudhsm_v2_cluster.this';
+    expect(await fail(replace)).toContain(`still uses ${NEW_CLUSTER}`);
+    expect(await fail(steps.at(-1) ?? '')).toContain('prevent_destroy');
+    await expectStore('Enabled');
+    await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('a') }));
+  });
+  await step('destroy stops at the key whose deletion it has scheduled', async () => {
+    const output = await fail(recipe('Destroy a store that has keys'));
+    expect(output).toContain(`${KeyId} (PendingDeletion)`);
+    await expectStore('PendingDeletion');
+    await run('terraform state show aws_vpc_security_group_ingress_rule.clients');
+  });
+  await run(recipe('Destroy a store that has keys', 1));
   const roles = [
     'AWSServiceRoleForCloudHSM',
     'AWSServiceRoleForKeyManagementServiceCustomKeyStores',
