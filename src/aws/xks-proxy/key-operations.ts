@@ -35,10 +35,13 @@ const METADATA_BYTES = 9;
 const encodeMetadata = (key: KnownObject): Uint8Array =>
   Buffer.concat([Buffer.of(METADATA_VERSION), parseHex(getKeyReference(key).slice(2))]);
 
-/** @throws XksRefusal KeyNotFoundException */
-async function findKeys({ user, keyId, call }: NamedKey): Promise<readonly KnownObject[]> {
-  const found = await user.keysNamed(keyId, call);
-  if (found.length > 0) return found;
+/**
+ * @returns the keys with this id, newest first
+ * @throws XksRefusal KeyNotFoundException
+ */
+async function findKeys({ user, keyId, call }: NamedKey): Promise<[KnownObject, ...KnownObject[]]> {
+  const [newest, ...older] = await user.keysNamed(keyId, call);
+  if (newest) return [newest, ...older];
   const whose = 'The crypto-user of this path has no AES key';
   const message = `${whose} with the label or reference ${keyId}.`;
   throw new XksRefusal('KeyNotFoundException', message);
@@ -46,13 +49,15 @@ async function findKeys({ user, keyId, call }: NamedKey): Promise<readonly Known
 
 /** The newest key with this id. */
 async function newestKey(request: NamedKey): Promise<KnownObject> {
-  return (await findKeys(request))[0] as KnownObject;
+  return (await findKeys(request))[0];
 }
 
 /** @throws XksRefusal InvalidKeyUsageException */
-function requireAes256({ info }: KnownObject): void {
-  if (info.object.length === AES_256_BYTES) return;
-  throw new XksRefusal('InvalidKeyUsageException', 'The key is not an AES-256 key.');
+function requireUsable({ info: { object } }: KnownObject, use: 'encrypt' | 'decrypt'): void {
+  if (object.length !== AES_256_BYTES)
+    throw new XksRefusal('InvalidKeyUsageException', 'The key is not an AES-256 key.');
+  if (!hasFlag(object.flags, use))
+    throw new XksRefusal('InvalidKeyUsageException', `The key's attribute ${use} is false.`);
 }
 
 /** @throws XksRefusal UnsupportedOperationException */
@@ -82,7 +87,7 @@ export async function encrypt(keyRequest: KeyRequest<'Encrypt'>): Promise<XksRes
     requireSize('The plaintext', plaintext);
     requireSize('The additional data', additionalAuthenticatedData);
     const key = await newestKey(keyRequest);
-    requireAes256(key);
+    requireUsable(key, 'encrypt');
     const ciphertextMetadata = encodeMetadata(key);
     const aad = boundData({ additionalAuthenticatedData, ciphertextMetadata });
     const fields = { keyId: key.id, aad, data: plaintext };
@@ -112,12 +117,14 @@ export async function decrypt(keyRequest: KeyRequest<'Decrypt'>): Promise<XksRes
   const { initializationVector: iv, ciphertextMetadata, additionalAuthenticatedData } = request;
   requireSize('The ciphertext', request.ciphertext);
   requireSize('The additional data', additionalAuthenticatedData);
-  const key = findKeyByMetadata(await findKeys(keyRequest), ciphertextMetadata);
+  const keys = await findKeys(keyRequest);
+  const key = findKeyByMetadata(keys, ciphertextMetadata);
+  // a foreign ciphertext is judged by the key that GetKeyMetadata describes
+  requireUsable(key ?? keys[0], 'decrypt');
   if (!key || iv.length !== IV_BYTES) {
     const message = 'This proxy did not create the ciphertext with a key of this id.';
     throw new XksRefusal('InvalidCiphertextException', message);
   }
-  requireAes256(key);
   const data = Buffer.concat([request.ciphertext, request.authenticationTag]);
   const aad = boundData({ additionalAuthenticatedData, ciphertextMetadata });
   const opened = await user.run('decrypt', { keyId: key.id, iv, aad, data }, call, key.id);

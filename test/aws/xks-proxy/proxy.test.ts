@@ -170,6 +170,21 @@ describe('keys', () => {
     expect(refusal(short)).toBe('400 InvalidKeyUsageException: The key is not an AES-256 key.');
   });
 
+  test('refuse a Decrypt for their usage before they look at its ciphertext', async () => {
+    await fixture.importKey('writer', randomBytes(32));
+    const plaintext = base64('a');
+    const old = await kms.onKey('writer', 'encrypt', { plaintext });
+    const foreign = await kms.onKey('orders', 'encrypt', { plaintext });
+    await fixture.importKey('writer', randomBytes(32), { given: { encrypt: true } });
+    await fixture.importKey('small', randomBytes(16));
+    for (const keyId of ['writer', 'small']) {
+      const answer = await kms.onKey(keyId, 'decrypt', toDecrypt(foreign));
+      expect(refusal(answer)).toMatch(/^400 InvalidKeyUsageException: /);
+    }
+    // the older key with that label has its own usage
+    expect((await kms.onKey('writer', 'decrypt', toDecrypt(old))).json).toEqual({ plaintext });
+  });
+
   test('can also be found by reference, including keys that other users share', async () => {
     const { cluster } = fixture.hsms;
     const bob = fixture.sessions.get('bob');
