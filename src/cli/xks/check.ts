@@ -59,7 +59,7 @@ export interface XksCheckOptions
 const CERTIFICATE_WARNING =
   'Warning: AWS KMS has no client certificate, so a proxy that needs one fails the check.';
 
-/** Checks an XKS proxy. The exit code is 1 if it violates a clause of the specification. */
+/** Checks an XKS proxy. The exit code is 1 if a clause has failed, or a required one was skipped. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const { save, rate = 50, seconds = 2 } = options;
   protectFiles(options);
@@ -133,6 +133,7 @@ function readPlan(options: XksCheckOptions): ProxyPlan {
     settings,
     otherIdentity,
     earlier,
+    isLoadChosen: options.rate !== undefined || options.seconds !== undefined,
     strict: options.strict,
   };
 }

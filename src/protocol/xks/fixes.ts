@@ -89,7 +89,8 @@ export const FIXES = {
     'Use the same access key id and secret on both sides. If they match, check the region, ' +
     "the proxy's clock, and that it verifies signatures for the service kms-xks-proxy. The " +
     'signature covers the Host header, with any port, and the whole path, so a load balancer ' +
-    'must not change them.',
+    'must not change them. Build the canonical request from the headers that SignedHeaders ' +
+    'names, in the Authorization header.',
   path:
     "Set XksProxyUriPath to the proxy's path. Below that path, serve /health, " +
     '/keys/ID/metadata, /keys/ID/encrypt and /keys/ID/decrypt.',

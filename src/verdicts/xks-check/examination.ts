@@ -12,7 +12,7 @@ import { reportLatency, type LatencyReport } from './latency.js';
 import { applyLoad, type Load } from './load.js';
 import { MALFORMED_CLAUSES } from './clauses/malformed-clauses.js';
 import { listNotes } from './notes.js';
-import { checkEach, requireGiven, requireThat } from './outcomes.js';
+import { checkEach, requireGiven, requireThat, Untested } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
 import { Probe, type Sample } from './probe.js';
 import { REQUEST_CLAUSES } from './clauses/request-clauses.js';
@@ -118,7 +118,7 @@ export async function examine(
       latency.requests > 0
         ? 'the proxy throttles it'
         : 'it needs the clause overlapping-requests, and a proxy that still answers';
-    untested.push({ ...LATENCY, reason });
+    untested.push(judge.skip(LATENCY, new Untested(reason)));
   }
   const notes = listNotes(probe).map((note) => hideSecrets(note, plan));
   const { strict = false } = plan;

@@ -6,8 +6,9 @@ import type { Clause } from './clause.js';
 import { diagnose } from './diagnosis.js';
 import { describeExchange, summarizeExchange, type ReportedExchange } from './exchange.js';
 import { decrypt, findSample } from './kms-calls.js';
-import { NotApplicable, Untested, Violation, type Advice } from './outcomes.js';
+import { Denied, NotApplicable, Untested, Violation, type Advice } from './outcomes.js';
 import type { Probe } from './probe.js';
+import { findRequestingOption } from './requested-clauses.js';
 import { hideSecrets } from '../../protocol/xks/secrets.js';
 
 interface Pass extends Pick<Clause, 'id' | 'rule'> {
@@ -33,8 +34,12 @@ export type Finding = Pass | Failure;
 
 export interface UntestedClause extends Pick<Clause, 'id' | 'rule'> {
   readonly reason: string;
-  /** no option would let the check test it, so `--strict` does not ask for it */
+  /** no option would let the check test it, so it fails no check */
   readonly notApplicable?: true;
+  /** the given option that asks for the clause, so that the check cannot pass without it */
+  readonly requestedBy?: string;
+  /** what the policy must allow, if it has kept a requested clause from being tested */
+  readonly fix?: string;
 }
 
 /** The advice of these clauses is about state already, and their failures need not repeat. */
@@ -75,14 +80,12 @@ export class Judge {
     const probe = this.#probe;
     const [cause] = needs.flatMap((need) => this.#causes.get(need) ?? []);
     this.#causes.set(id, cause ?? id);
-    if (cause !== undefined) return { id, rule, reason: `it needs the clause ${cause}` };
+    if (cause !== undefined) return this.skip(clause, new Untested(`it needs the clause ${cause}`));
     probe.last = undefined;
     try {
       await check(probe);
     } catch (error) {
-      if (error instanceof NotApplicable)
-        return { id, rule, reason: error.message, notApplicable: true };
-      if (error instanceof Untested) return { id, rule, reason: error.message };
+      if (error instanceof Untested) return this.skip(clause, error);
       const violation = await this.#noticeOutage(this.#toViolation(error));
       return this.fail(clause, await this.#confirmSubject(clause, violation));
     }
@@ -94,6 +97,16 @@ export class Judge {
       passed: true,
       exchange: probe.last && summarizeExchange(probe.last, probe.plan),
     };
+  }
+
+  skip({ id, rule }: Pick<Clause, 'id' | 'rule'>, cause: Untested): UntestedClause {
+    const skipped = { id, rule, reason: cause.message };
+    if (cause instanceof NotApplicable) return { ...skipped, notApplicable: true };
+    const option = findRequestingOption(this.#probe.plan, id);
+    if (!option) return skipped;
+    const { name: requestedBy, permission } = option;
+    if (!(cause instanceof Denied) || !permission) return { ...skipped, requestedBy };
+    return { ...skipped, requestedBy, fix: `The proxy's policy must allow ${permission}.` };
   }
 
   fail(clause: Clause, violation: Violation): Failure {

@@ -74,6 +74,9 @@ export class Untested extends Error {
 /** The clause is about something that a proxy need not have, and that this one lacks. */
 export class NotApplicable extends Untested {}
 
+/** The proxy's authorization has denied a request that the clause needs. */
+export class Denied extends Untested {}
+
 export function requireThat(holds: boolean, otherwise: string, evidence?: Evidence): asserts holds {
   if (!holds) throw new Violation(otherwise, evidence);
 }

@@ -20,6 +20,8 @@ export interface ProxyPlan {
   /** a client certificate that the proxy must refuse */
   readonly otherIdentity?: ConnectionSettings['identity'];
   readonly earlier?: SavedRun | undefined;
+  /** whether the user has set the load's rate or duration */
+  readonly isLoadChosen?: boolean | undefined;
   /** whether a clause that applies, but was not tested in full, fails the check */
   readonly strict?: boolean | undefined;
 }

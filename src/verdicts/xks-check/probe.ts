@@ -26,7 +26,7 @@ import { CAUSES } from './advice/causes.js';
 import { listChanges, type Deviation } from './deviation.js';
 import { summarizeRequest, type Exchange } from './exchange.js';
 import { findKmsKey, replaceKmsKey } from './kms-keys.js';
-import { Untested, Violation, type Problem } from './outcomes.js';
+import { Denied, Untested, Violation, type Problem } from './outcomes.js';
 import type { ProxyPlan } from './plan.js';
 import { StallWatch } from './timing/stalls.js';
 
@@ -157,7 +157,7 @@ export class Probe implements Disposable {
       const { errorName, exchange, status } = answer;
       const isDenied = errorName === 'AccessDeniedException' && operation !== 'GetHealthStatus';
       if (hasWorked && isDenied)
-        throw new Untested(`the proxy's authorization denies this ${operation}`);
+        throw new Denied(`the proxy's authorization denies this ${operation}`);
       if (hasWorked && errorName === 'ThrottlingException')
         throw new Untested('the proxy throttles it');
       const advice = isDenied
@@ -196,14 +196,14 @@ export class Probe implements Disposable {
     if (errorName === 'ThrottlingException') throw new Untested('the proxy throttles it');
     const isDenied = errorName === 'AccessDeniedException';
     if (isDenied && answer.isForOtherKey && expected !== 'AuthenticationFailedException') {
-      throw new Untested(
+      throw new Denied(
         `the proxy's authorization denies this ${operation} first. To test it, allow any ` +
           'kmsKeyArn for the keys other than --key',
       );
     }
     const mayBeDenied = expected === 'KeyNotFoundException' || expected === 'ValidationException';
     if (isDenied && mayBeDenied) {
-      throw new Untested(`the proxy's authorization denies this ${operation} first`);
+      throw new Denied(`the proxy's authorization denies this ${operation} first`);
     }
     const wanted = `${XKS_ERRORS[expected]} ${expected}`;
     const got =

@@ -61,16 +61,22 @@ export function formatResult(result: Finding | UntestedClause): string {
 
 /** The skipped clauses that fail the check. */
 const listRequired = ({ strict, untested }: ProxyReport): UntestedClause[] =>
-  strict ? untested.filter(({ notApplicable }) => !notApplicable) : [];
+  untested.filter(({ notApplicable, requestedBy }) => (strict ? !notApplicable : requestedBy));
+
+function explainSkipped(skipped: readonly UntestedClause[], { strict }: ProxyReport): string {
+  const { length } = skipped;
+  if (strict) return `--strict requires ${count(length, 'skipped clause')} to be tested`;
+  const verb = length === 1 ? 'was' : 'were';
+  return `${count(length, 'clause')} that you asked for ${verb} not tested`;
+}
 
 /** @returns undefined if the check has passed */
 export function explainFailure(report: ProxyReport): string | undefined {
   const failed = listFailures(report).length;
-  const skipped = listRequired(report).length;
+  const skipped = listRequired(report);
   const reasons: string[] = [];
   if (failed > 0) reasons.push(`the proxy failed ${count(failed, 'clause')}`);
-  if (skipped > 0)
-    reasons.push(`--strict requires ${count(skipped, 'skipped clause')} to be tested`);
+  if (skipped.length > 0) reasons.push(explainSkipped(skipped, report));
   return reasons.length > 0 ? explainExitCode(EXIT.failed, reasons) : undefined;
 }
 
@@ -85,6 +91,13 @@ function formatUntested({ untested }: ProxyReport): string[] {
     return line`  ${names}: ${reason}`;
   });
   return ['Not tested (--all lists every clause):', ...lines, ''];
+}
+
+/** Says what is in the way of a clause that an option has asked for. */
+function formatRequested({ id, requestedBy, reason, fix }: UntestedClause): string[] {
+  if (requestedBy === undefined) return [];
+  const problem = line`Not tested: ${id}, which ${requestedBy} asks for, because ${reason}.`;
+  return fix === undefined ? [problem] : [problem, `  ${fix}`];
 }
 
 function formatLatency({ latency }: ProxyReport): string[] {
@@ -113,6 +126,7 @@ export function formatEnd(report: ProxyReport): string {
   return [
     ...formatFailures(failures),
     ...formatLatency(report),
+    ...report.untested.flatMap(formatRequested),
     ...(explanation === undefined ? [] : [explanation, '']),
     ...report.notes.map((note) => line`Note: ${note}`),
     ...(failures.length === 0 ? [`${UNSEEN} ${formatUntried(report)}`] : []),
@@ -145,7 +159,8 @@ export function formatJunit(report: ProxyReport): string {
   const skipped = report.untested.map((clause): TestCase => {
     const { id: name, rule, reason } = clause;
     if (!required.includes(clause)) return { name, skipped: reason, output: rule };
-    return { name, failure: { message: reason, text: formatResult(clause) } };
+    const text = [formatResult(clause), ...formatRequested(clause)].join('\n');
+    return { name, failure: { message: reason, text } };
   });
   const notes =
     report.notes.length > 0 ? [toSkippedCase({ title: 'Notes', lines: report.notes })] : [];

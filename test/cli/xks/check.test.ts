@@ -1,11 +1,15 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { XKS_BOUNDS } from '../../../src/core/key-stores/xks-bounds.js';
 import { CLAUSES } from '../../../src/verdicts/xks-check/examination.js';
 import type { Outcome } from '../../support/daemon/command.js';
 import { quickKeyspan } from '../../support/daemon/quick-command.js';
+import { intercept, type Call } from '../../support/xks/generated-proxies.js';
+import { planFor } from '../../support/xks/judged-proxy.js';
+import { CREDENTIALS, DENIED_PRINCIPAL } from '../../support/xks/proxy-guards.js';
 import { sendJson, XksProxy, type SeenRequest } from '../../support/xks/xks-proxy.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'keyspan-xks-check-'));
@@ -83,6 +87,97 @@ test('--strict fails for each skipped clause that applies to the proxy', async (
   expect(readFileSync(junit, 'utf8').match(/<failure /g)).toHaveLength(7);
 });
 
+/** Lets the proxy deny some calls, as its policy could. */
+function denyCalls(matches: (call: Call, seen: IncomingMessage) => boolean): void {
+  intercept(proxy, (call, response) => {
+    if (call.status !== 401 && matches(call, response.req))
+      sendJson(response, 403, { errorName: 'AccessDeniedException' });
+    else sendJson(response, call.status, call.body);
+  });
+}
+
+describe('a skipped clause that an option has asked for', () => {
+  const usesKey = (id: string) => (call: Call) => call.keyId === id && call.route !== 'metadata';
+  const EARLIER_KMS_KEY = 'arn:aws:kms:us-east-1:123456789012:key/earlier';
+  const [, [otherId, otherSecret]] = CREDENTIALS;
+  const writeOtherCredential = (): string => {
+    const key = { AccessKeyId: otherId, RawSecretAccessKey: otherSecret };
+    const { uriPath } = proxy.access;
+    const made = { XksProxyUriPath: uriPath, XksProxyAuthenticationCredential: key };
+    return file('other.json', JSON.stringify(made));
+  };
+  const saveRun = async (): Promise<string> => {
+    const saved = join(folder, 'saved.json');
+    await checkKey('--kms-key', EARLIER_KMS_KEY, '--save', saved);
+    return saved;
+  };
+
+  test.each<[string, string, () => string | Promise<string>, Parameters<typeof denyCalls>[0]]>([
+    ['--other-key', 'other-key', () => 'other', usesKey('other')],
+    [
+      '--other-key',
+      'other-key',
+      () => 'other',
+      (call) => call.keyId === 'other' && call.route === 'encrypt',
+    ],
+    ['--disabled-key', 'disabled-key', () => 'disabled', usesKey('disabled')],
+    ['--unusable-key', 'unusable-key', () => 'unusable', usesKey('unusable')],
+    [
+      '--other-credential',
+      'two-credentials',
+      writeOtherCredential,
+      ({ route }, { headers }) =>
+        route === 'encrypt' && String(headers.authorization).includes(otherId),
+    ],
+    [
+      '--verify',
+      'earlier-ciphertexts',
+      saveRun,
+      ({ metadata }) => metadata['kmsKeyArn'] === EARLIER_KMS_KEY,
+    ],
+  ])('fails the check if the policy denies %s for %s (%#)', async (option, id, value, isDenied) => {
+    planFor(proxy);
+    const junit = file('junit', '');
+    const options = [option, await value(), '--junit', junit];
+    denyCalls(isDenied);
+    const { code, stdout } = await checkKey(...options);
+    expect(code).toBe(1);
+    const text = stdout.toString();
+    expect(text).toContain('because 1 clause that you asked for was not tested.');
+    expect(text).toMatch(
+      new RegExp(`^Not tested: ${id}, which ${option} .*\\n.* must allow `, 'm'),
+    );
+    expect(text).not.toMatch(/FAILED|the proxy failed/);
+    expect(readFileSync(junit, 'utf8').match(/<failure /g)).toHaveLength(1);
+  });
+
+  test('fails it without advice on the policy if a key is missing', async () => {
+    const { code, stdout } = await checkKey('--other-key', 'mistyped');
+    expect(code).toBe(1);
+    expect(stdout.toString()).toMatch(/^Not tested: other-key, .*no key mistyped\.\nThe exit/m);
+  });
+
+  test('can be the latency, which --rate asks for', async () => {
+    const args = ['--key', 'wrong', '--ca', ca, '--json'];
+    const findLatency = async (...options: string[]): Promise<unknown> =>
+      JSON.parse((await check(...args, ...options)).stdout.toString()).untested.at(-1);
+    expect(await findLatency()).not.toHaveProperty('requestedBy');
+    expect(await findLatency('--rate', '1')).toMatchObject({
+      id: 'latency',
+      requestedBy: '--rate or --seconds',
+    });
+  });
+
+  test('does not fail it once it can be tested', async () => {
+    planFor(proxy);
+    const { code } = await checkKey(
+      ...['--other-key', 'other', '--disabled-key', 'disabled', '--unusable-key', 'unusable'],
+      ...['--other-credential', writeOtherCredential(), '--denied-principal', DENIED_PRINCIPAL],
+    );
+    expect(code).toBe(0);
+  });
+});
+
 test('a pipe gets a line for each clause, and then the details of the failures', async () => {
   for (const name of [
     'limits data to 4,096 bytes',
@@ -132,7 +227,7 @@ test('no report has a secret or a signature that the proxy echoes', async () => 
     expect(report).not.toContain(secret);
     expect(report).not.toMatch(/[\da-f]{32}/);
   }
-  expect(json.stderr).toBe('The exit code is 1 because the proxy failed 3 clauses.\n');
+  expect(json.stderr).toMatch(/^The exit code is 1 because the proxy failed 3 clauses, .*\n$/);
 });
 
 test("a failure gives exit code 1, and is in each report with the proxy's text as text", async () => {

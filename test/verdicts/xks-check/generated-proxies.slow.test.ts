@@ -55,13 +55,14 @@ test('a proxy that confuses the keys of overlapping requests fails the clause ot
   ]);
 });
 
-test('a second key that may only decrypt passes, and the report says what is untried', async () => {
+test('a second key that may only decrypt leaves its clause untested', async () => {
   await using proxy = await XksProxy.start();
   const plan = planFor(proxy);
   proxy.addKey('other').usage = ['DECRYPT'];
   const report = await judge(plan);
-  expect(report.clauses).toContainEqual(expect.objectContaining({ id: 'other-key', passed: true }));
-  expect(report.notes).toContainEqual(expect.stringContaining('--other-key was not fully tested'));
+  expect(report.untested).toContainEqual(
+    expect.objectContaining({ id: 'other-key', requestedBy: '--other-key' }),
+  );
 });
 
 test('a policy may allow the denied caller to use the second key', async () => {

@@ -98,7 +98,8 @@ export const INVALID_REQUESTS: Readonly<Record<string, RequestAdvice>> = {
     why: ANYONE,
     fix:
       "Compute each request's AWS Signature Version 4 with the credential's secret, and " +
-      'compare it with the signature in the Authorization header.',
+      "compare it with the signature in the Authorization header. That header's SignedHeaders " +
+      'names the headers to include.',
   },
   'unknown-access-key': {
     subject: 'an access key id that it does not know',

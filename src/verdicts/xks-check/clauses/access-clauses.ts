@@ -174,14 +174,9 @@ export const OTHER_KEY: Clause = {
     const keyId = requireGiven(proxy.plan.otherKey, 'name a second key with --other-key');
     const { keyUsage } = await describeKey(proxy, keyId);
     await proxy.refuse(WRONG_KEY, 'Decrypt', buildRequest(proxy, 'Decrypt'), { keyId });
-    try {
-      await refuseVariations(proxy, WRONG_KEY, ['Decrypt'], { keyId });
-      if (!keyUsage.includes('ENCRYPT')) throw new Untested('its keyUsage lacks ENCRYPT');
-      await checkBothKeys(proxy, keyId);
-    } catch (error) {
-      // the clause's own rule has been shown with the usual request
-      if (!(error instanceof Untested) || proxy.plan.strict) throw error;
-      proxy.notes.add(`The key of --other-key was not fully tested: ${error.message}.`);
-    }
+    await refuseVariations(proxy, WRONG_KEY, ['Decrypt'], { keyId });
+    if (!keyUsage.includes('ENCRYPT'))
+      throw new Untested(`the keyUsage of ${keyId} lacks ENCRYPT. Name a key that has it`);
+    await checkBothKeys(proxy, keyId);
   },
 };
