@@ -15,6 +15,7 @@ import { namesAnotherHome } from '../home/home-processes.js';
 import { tryOr } from '../core/fallback.js';
 import { allowsPrograms } from '../core/files/executable-folder.js';
 import { line } from '../core/text/printable-text.js';
+import { DROPPING_NO_CLUSTER } from '../core/recovery/default-cluster-advice.js';
 import { warnOnce } from '../terminal/warn-once.js';
 
 /**
@@ -93,7 +94,8 @@ export async function installConfigured(
   const { cryptoUser } = await callOperator(home, 'Credentials');
   if (!cluster) {
     const message =
-      "AWS's client can be configured only for the default cluster. Omit --no-cluster.";
+      "AWS's client can be configured only for the default cluster. Omit --no-cluster. " +
+      DROPPING_NO_CLUSTER;
     throw new KeyspanError('KeyspanUsage', message);
   }
   const options = { prefix: layout.prefix, home: home.root, components };

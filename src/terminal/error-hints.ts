@@ -1,6 +1,7 @@
 // What to do about an error, by its detail or else by its code.
 import type { ErrorDetail, UnavailableCause } from '../core/errors/detail.js';
 import { referToTroubleshooting } from '../core/troubleshooting.js';
+import { DROPPING_NO_CLUSTER } from '../core/recovery/default-cluster-advice.js';
 
 const SEE_STATUS = 'Check `keyspan status`.';
 const SEE_NEXT_STEP = '`keyspan status` shows its next step.';
@@ -51,7 +52,7 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'alias-not-allowed': "Use the key's id, which `keyspan key list` shows.",
   'unknown-hsm': '`keyspan hsm list` shows the HSMs.',
   'unknown-cluster': '`keyspan cluster list` shows the clusters.',
-  'seed-needs-cluster': 'Remove the keys from the seed, or start without --no-cluster.',
+  'seed-needs-cluster': `Remove the keys from the seed, or start without --no-cluster. ${DROPPING_NO_CLUSTER}`,
   'no-default-cluster': 'Name a cluster with --cluster; `keyspan cluster list` shows them.',
   'cluster-state': SEE_NEXT_STEP,
   'too-few-hsms':

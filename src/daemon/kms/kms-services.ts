@@ -20,6 +20,7 @@ import { Completions } from './completed-requests.js';
 import { openExternalKeyStores } from './external-key-stores.js';
 import { watchRevocations, type Revocations } from '../../auth/callers/revocations.js';
 import { getTimeScale } from '../../core/tasks/required-waits.js';
+import { DROPPING_NO_CLUSTER } from '../../core/recovery/default-cluster-advice.js';
 import { diagnoseRequest, type DiagnosisParts } from '../../operator/diagnosis/key-troubles.js';
 
 /** The services offered on a cluster's ENIs and on the AWS endpoint. */
@@ -157,7 +158,7 @@ function createVaultDirectory(clusters: ClusterSet, { regions }: DaemonConfig): 
     if (id !== undefined) return byId(id);
     const message =
       'KMS needs the default cluster, which this installation does not have. ' +
-      'Restart Keyspan without --no-cluster.';
+      `Start Keyspan without --no-cluster. ${DROPPING_NO_CLUSTER}`;
     throw new KeyspanError('UnsupportedOperationException', message);
   };
   return { own, byId };
