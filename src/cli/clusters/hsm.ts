@@ -97,7 +97,7 @@ async function addHsm(options: ClusterOptions & { readonly zone?: string }): Pro
   const params = { cluster: options.cluster, az: options.zone };
   const hsm = await callLongRunning(findHome(options.home), 'HsmAdd', params);
   await noteDefaultCluster(options);
-  return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp}`);
+  return printResult(options, hsm, line`${hsm.id} is ${hsm.state} at ${hsm.eniIp} in ${hsm.az}`);
 }
 
 async function removeHsm(options: HsmOptions): Promise<number> {

@@ -23,6 +23,7 @@ import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
 import { planRecovery, type RecoveryPlan } from '../../core/recovery/recovery-rule.js';
+import { END_MTLS_ENFORCEMENT } from '../../core/recovery/mtls-advice.js';
 import { adviseRestore, preferRegion } from './backup-advice.js';
 import { areOldVersions } from '../../aws/kms/keys/lost-versions.js';
 
@@ -71,8 +72,9 @@ function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedK
     case 'mtls-enforced':
       return {
         reason: `${unusable}: ${cluster.id} enforces mutual TLS.`,
-        advice: 'KMS has no client certificate. As the admin, turn the enforcement off.',
-        commands: ['cloudhsm-cli cluster mtls set-enforcement --level none'],
+        advice:
+          'KMS has no client certificate. From a client that has one, turn the enforcement off.',
+        commands: [END_MTLS_ENFORCEMENT],
       };
     case 'login-refused':
       return {

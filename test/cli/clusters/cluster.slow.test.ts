@@ -15,7 +15,7 @@ describe('a healthy cluster', () => {
   test('gains, replaces and loses HSMs', async () => {
     const line = await text('hsm add --zone c');
     const added = (await daemon.hsms()).find(({ az }) => az === 'us-east-1c');
-    expect(line).toBe(`${added?.id} is ACTIVE at ${added?.eniIp}`);
+    expect(line).toBe(`${added?.id} is ACTIVE at ${added?.eniIp} in us-east-1c`);
     let id = added?.id;
     for (const verb of ['replace', 'wipe']) {
       const [, successor] = /^(hsm-\w+) is ACTIVE$/.exec(await text(`hsm ${verb} ${id}`)) ?? [];

@@ -218,6 +218,7 @@ test('a cluster registers trust anchors, and enforces mutual TLS', MANY_STEPS, a
       const home = scene.account.daemon.home.root;
       const status = String((await quickKeyspan(['status'], { home })).stdout);
       expect(status).toMatch(/, mutual TLS enforced\n[^]*cannot be used: .*[^]*--level none/);
+      expect(status).toMatch(/CLOUDHSM_ROLE=admin CLOUDHSM_PIN=admin:\S+ cloudhsm-cli /);
       const tail = ['audit', 'tail', '--event', 'Encrypt'];
       await expect
         .poll(async () => String((await quickKeyspan(tail, { home })).stdout))
