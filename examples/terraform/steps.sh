@@ -45,7 +45,7 @@ stop_in_doubt() {
   [ "$connection" = DISCONNECTED ] || stop "Cannot tell whether $id has keys, because $1. The store was not disconnected." \
     'Repeat the command with credentials that have kms:ListKeys, and kms:DescribeKey for every key of the region.' \
     'If you are sure that the store has no keys, you can instead disconnect it first:' \
-    "  aws kms disconnect-custom-key-store --endpoint-url $AWS_ENDPOINT_URL --custom-key-store-id $id"
+    "  aws kms disconnect-custom-key-store --custom-key-store-id $id ${AWS_ENDPOINT_URL:+--endpoint-url $AWS_ENDPOINT_URL}"
 }
 
 # KMS cannot list the keys of one store, so this describes all keys of the region.
