@@ -1,7 +1,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import { classifyFailure, UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
-import { END_MTLS_ENFORCEMENT } from '../../core/recovery/mtls-advice.js';
+import { formatEndOfEnforcement } from '../../core/recovery/mtls-advice.js';
 import type { ServedCluster } from '../served-cluster.js';
 import type { ClusterSession } from '../sessions/cluster-session.js';
 import type { VaultReaderOptions } from '../sessions/vault-reader.js';
@@ -47,7 +47,7 @@ const mtlsEnforced = (): KeyspanError =>
 
 export const explainEnforcement = (cluster: string): string =>
   `The cluster ${cluster} enforces mutual TLS, which KMS does not support. From a client with a ` +
-  `certificate, run: ${END_MTLS_ENFORCEMENT}`;
+  `certificate, run: ${formatEndOfEnforcement(cluster)}`;
 
 export const tooFewHsms = (cluster: string, zones: number): KeyspanError => {
   const needed = zones > 1 ? `active HSMs in ${zones} Availability Zones` : 'an HSM';

@@ -23,7 +23,7 @@ import { nameKmsKey, type KeyTrouble, type Remedy } from '../../protocol/keyspan
 import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
 import { planRecovery, type RecoveryPlan } from '../../core/recovery/recovery-rule.js';
-import { END_MTLS_ENFORCEMENT } from '../../core/recovery/mtls-advice.js';
+import { formatEndOfEnforcement } from '../../core/recovery/mtls-advice.js';
 import { adviseRestore, preferRegion } from './backup-advice.js';
 import { areOldVersions } from '../../aws/kms/keys/lost-versions.js';
 
@@ -74,7 +74,7 @@ function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedK
         reason: `${unusable}: ${cluster.id} enforces mutual TLS.`,
         advice:
           'KMS has no client certificate. From a client that has one, turn the enforcement off.',
-        commands: [END_MTLS_ENFORCEMENT],
+        commands: [formatEndOfEnforcement(cluster.id)],
       };
     case 'login-refused':
       return {

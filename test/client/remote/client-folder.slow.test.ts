@@ -2,6 +2,7 @@
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { formatEndOfEnforcement } from '../../../src/core/recovery/mtls-advice.js';
 import { KeyspanClient } from '../../../src/client/client.js';
 import { startKeyspan } from '../../../src/testing/testing.js';
 import { issueFolder } from '../../support/daemon/client-folder.js';
@@ -125,6 +126,11 @@ test('a later cluster needs nothing more, until it enforces mutual TLS', MANY_ST
     layout/bin/cloudhsm-cli user list`);
   expect(enforced).toContain('"username": "orders"');
   expect(await shell(`keyspan call ListKeys --cluster ${id}`)).toContain('enforces mutual TLS');
+
+  const lifted = await shell(`PATH=$PWD/layout/bin:$PATH ADMIN_PASSWORD=admin-password
+    ${formatEndOfEnforcement(id)}
+    keyspan call ListKeys --cluster ${id}`);
+  expect(lifted).toContain('"Keys"');
 });
 
 test("without a folder, the layout trusts the installation's CA for HTTPS", async () => {
