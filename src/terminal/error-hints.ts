@@ -52,7 +52,8 @@ const BY_KIND: Partial<Record<ErrorDetail['kind'], string>> = {
   'alias-not-allowed': "Use the key's id, which `keyspan key list` shows.",
   'unknown-hsm': '`keyspan hsm list` shows the HSMs.',
   'unknown-cluster': '`keyspan cluster list` shows the clusters.',
-  'seed-needs-cluster': `Remove the keys from the seed, or start without --no-cluster. ${DROPPING_NO_CLUSTER}`,
+  'seed-needs-cluster':
+    'Remove the keys from the seed, or start without --no-cluster. ' + DROPPING_NO_CLUSTER,
   'no-default-cluster': 'Name a cluster with --cluster; `keyspan cluster list` shows them.',
   'cluster-state': SEE_NEXT_STEP,
   'too-few-hsms':

@@ -59,7 +59,7 @@ export interface XksCheckOptions
 const CERTIFICATE_WARNING =
   'Warning: AWS KMS has no client certificate, so a proxy that needs one fails the check.';
 
-/** Checks an XKS proxy. The exit code is 1 if a clause has failed, or a required one was skipped. */
+/** Checks an XKS proxy. The exit code is 1 if a clause fails, or a required one is skipped. */
 export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   const { save, rate = 50, seconds = 2 } = options;
   protectFiles(options);

@@ -21,7 +21,7 @@ test('the advice to drop --no-cluster names commands that work', MANY_STEPS, asy
   for (const command of commands)
     advice.push(listCommands((await installation.keyspan(...command)).stderr));
   const { stderr } = await installation.keyspan('restart', '--cloudhsm');
-  expect([...advice, listCommands(stderr)]).toEqual(Array(3).fill(['down', 'up']));
+  for (const named of [...advice, listCommands(stderr)]) expect(named).toEqual(['down', 'up']);
 
   expect((await installation.keyspan('down')).code).toBe(0);
   const started = await installation.keyspan('up', '--detach', '--cloudhsm', ...OTHER_OPTIONS);

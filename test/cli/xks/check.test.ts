@@ -170,9 +170,13 @@ describe('a skipped clause that an option has asked for', () => {
 
   test('does not fail it once it can be tested', async () => {
     planFor(proxy);
+    const keys = '--other-key other --disabled-key disabled --unusable-key unusable'.split(' ');
+    const credentials = ['--other-credential', writeOtherCredential()];
     const { code } = await checkKey(
-      ...['--other-key', 'other', '--disabled-key', 'disabled', '--unusable-key', 'unusable'],
-      ...['--other-credential', writeOtherCredential(), '--denied-principal', DENIED_PRINCIPAL],
+      ...keys,
+      ...credentials,
+      '--denied-principal',
+      DENIED_PRINCIPAL,
     );
     expect(code).toBe(0);
   });
