@@ -35,3 +35,7 @@
   test: a project of uv
   failure: keyspan.config.yaml was not read
   upgrading: reads the `keyspan.config.yaml` in pytest's root folder
+- file: test/kits/kits.slow.test.ts
+  test: the Python kit > satisfies ruff and mypy
+  failure: UP017
+  upgrading: The pytest kit needs Python 3.15

@@ -107,10 +107,10 @@ test('a stored home remembers what its seed gave', MANY_STEPS, async () => {
     buckets: [{ name: 'letters' }],
   });
   expect(told).not.toContain('Warning');
-  expect(told.match(/(?<=[:,] )[a-zA-Z]+(?=[.,\n])/g)?.sort()).toEqual([
-    ...['accessKeys', 'accessKeys', 'aliases', 'description', 'enabled'],
-    ...['grants', 'grants', 'tags', 'versioning'],
-  ]);
+  const fields = told.match(/(?<=[:,] )[a-zA-Z]+(?=[.,\n])/g)?.sort();
+  expect(fields?.join(' ')).toBe(
+    'accessKeys accessKeys aliases description enabled grants grants tags versioning',
+  );
 });
 
 /** Each field of a token, with another value, and whether that is refused. */

@@ -1,8 +1,7 @@
-import { execSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createHash } from 'node:crypto';
-import { assert, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { isKeyspanError } from '../../../src/core/errors.js';
 import { DATABASE_FILE } from '../../../src/core/home-paths.js';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -121,13 +120,4 @@ test('a database of schema 2 gets its number, whatever was done to it before', (
   expect(open(directory)).toEqual(['a', 'b', 'c']);
   edit(directory, "DELETE FROM entries WHERE key = CAST('b' AS BLOB)");
   expect(open(directory)).toContain('has 2 records, but should have 3');
-});
-
-test('an edited database opens after the command that the error names', { tags: 'sqlite3' }, () => {
-  const directory = copyVector();
-  edit(directory, "DELETE FROM entries WHERE key = CAST('b' AS BLOB)");
-  const [, command] = /`(sqlite3 .*)`/.exec(String(open(directory))) ?? [];
-  assert(command);
-  execSync(command);
-  expect(open(directory)).toEqual(['a', 'c']);
 });

@@ -107,7 +107,7 @@ describe('a record round-trips through encoding', () => {
 describe('a record is corrupt', () => {
   test.each<[string, Entry]>([
     ['that is not CBOR', entry(path, Buffer.of(0xff))],
-    ['of a later version', entry(path, encodeValue(8, key))],
+    ['of a later version', entry(path, encodeValue(9, key))],
     ['with a missing field', entry(path, encodeValue(1, { ...key, policy: undefined }))],
     ['with an unknown field', entry(path, encodeValue(1, { ...key, more: 1 }))],
   ])('%s', (_, bad) => {

@@ -132,9 +132,9 @@ test('the record has the newest version, with and without a rotation in progress
   };
   await at.call('RotateKeyOnDemand', { KeyId });
   const pendingRotation = { startedAt: 1_800_000_000.123, dueMs: 1_800_000_120_123 };
-  expect(await read()).toMatchObject({ v: 7, pendingRotation });
+  expect(await read()).toMatchObject({ v: 8, pendingRotation });
   await pass(at, DURATION_MS);
-  expect(await read()).toMatchObject({ v: 7, onDemandRotations: 1 });
+  expect(await read()).toMatchObject({ v: 8, onDemandRotations: 1 });
 });
 
 test('a replica that is created and promoted meanwhile finishes the rotation', async () => {
