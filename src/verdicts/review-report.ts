@@ -133,9 +133,6 @@ const listOf = ({ findings }: Review, id: string): ReviewFinding[] =>
 const UNUSED_INPUT = 'With --strict, the problems with the input fail the review.';
 const failsForInput = ({ strict, problems }: Review): boolean => strict && problems.length > 0;
 
-const describeDoubts = ({ inDoubt }: Review): string =>
-  `An unknown value may hide a finding of ${inDoubt.join(', ')}, so the review fails.`;
-
 function describeUnchecked(review: Review): string[] {
   const reasons = review.rules.filter(isUnchecked).map(({ id, reason }) => `${id}: ${reason}`);
   return [...reasons, ...explainKeyCollection(review)].map((text) => line`${text}`);
@@ -185,25 +182,27 @@ function formatOpening(review: Review): string {
   ].join('\n');
 }
 
-function formatClosing(review: Review): string {
-  const { rules, findings, production, strict, missing } = review;
-  const unchecked = rules.filter(isUnchecked).map(({ id }) => id);
+function countRules({ rules }: Review): string {
   const tally = (result: string): number => rules.filter((one) => one.result === result).length;
   // a rule that has a finding may still have been unable to check everything
-  const partial = unchecked.length - tally('not checked');
-  const hasAdvice = findings.some(({ kind, accepted }) => kind === 'advice' && !accepted);
+  const partial = rules.filter(isUnchecked).length - tally('not checked');
   return [
-    `${countFindings(review)}. `,
     `Rules: ${tally('passed')} passed, ${tally('not checked')} not checked, `,
     partial > 0 ? `${partial} checked only in part, ` : '',
     `${tally('not applicable')} not applicable.`,
-    unchecked.length > 0 ? ` ${UNCHECKED}: ${unchecked.join(', ')}.` : '',
-    unchecked.length > 0 && strict ? '\nWith --strict, that fails the review.' : '',
-    failsForInput(review) ? `\n${UNUSED_INPUT}` : '',
-    hasAdvice && !production ? '\nAdvice fails the review only with --production.' : '',
-    missing.length > 0 ? `\n${describeMissing(review)}` : '',
-    review.inDoubt.length > 0 ? `\n${describeDoubts(review)}` : '',
   ].join('');
+}
+
+/** The opening has the verdict, so this has only what that does not say. */
+function formatClosing(review: Review): string {
+  const { findings, production, missing, passed } = review;
+  const hasAdvice = findings.some(({ kind, accepted }) => kind === 'advice' && !accepted);
+  return [
+    countRules(review),
+    ...(hasAdvice && !production ? ['Advice fails the review only with --production.'] : []),
+    ...(missing.length > 0 ? [describeMissing(review)] : []),
+    ...(passed ? [] : [explainFailure(review)]),
+  ].join('\n');
 }
 
 /** The rules that only `--all` lists. */
@@ -227,7 +226,9 @@ function explainFailure(review: Review): string {
   if (faults) reasons.push(`faults fail the review (${faults})`);
   if (advice) reasons.push(`advice fails the review with --production (${advice})`);
   if (review.missing.length > 0) reasons.push('an essential input is missing');
-  if (review.inDoubt.length > 0) reasons.push('an unknown value may hide a finding');
+  if (review.inDoubt.length > 0) {
+    reasons.push(`an unknown value may hide a finding (${review.inDoubt.join(', ')})`);
+  }
   if (review.strict && review.rules.some(isUnchecked)) {
     reasons.push('--strict requires every rule to be checked');
   }
@@ -275,13 +276,12 @@ export function formatReview(review: Review, options: ReportOptions = {}): strin
   );
   const findings = steps ? formatAllSteps(review, home) : formatNeededSteps(review, options);
   const remarks = [...(all ? listQuietRules(review) : []), ...listRemarks(review)];
-  const end = [...(review.passed ? [] : [explainFailure(review)]), formatClosing(review)];
   return [
     formatOpening(review),
     entries.join('\n'),
     ...findings,
     ...remarks.map((remark) => formatRemark(remark).join('\n')),
-    end.join('\n'),
+    formatClosing(review),
   ].join('\n\n');
 }
 

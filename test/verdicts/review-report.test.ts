@@ -81,6 +81,7 @@ const EVIDENCE: Record<string, object> = {
   'certificate-extensions': withCluster({ Certificates: { ClusterCertificate: certifyClient() } }),
   'hsm-identity': UNINITIALIZED,
   'invalid-claim': UNINITIALIZED,
+  'long-trust-anchor': UNINITIALIZED,
   'no-recent-backup': { backups: { Backups: [backup('backup-old', 9)] } },
   'no-remote-backup': { remote: { Backups: [] } },
   'stale-remote-backup': {
@@ -122,8 +123,11 @@ const EVIDENCE: Record<string, object> = {
 };
 
 async function printFinding(id: string): Promise<string | undefined> {
-  const claim = { signedCert: CERTIFICATE, trustAnchor: CERTIFICATE };
-  const result = await review(EVIDENCE[id], id === 'invalid-claim' ? { certificates: claim } : {});
+  const certificates = {
+    'invalid-claim': { signedCert: CERTIFICATE, trustAnchor: CERTIFICATE },
+    'long-trust-anchor': { trustAnchor: CERTIFICATE.repeat(6) },
+  }[id];
+  const result = await review(EVIDENCE[id], { certificates });
   return formatReview(result, { steps: true })
     .split('\n\n')
     .find((block) => block.includes(` [${id}]: `));
@@ -149,20 +153,30 @@ test('a failing report gives every reason for its exit code, and --all lists the
   await expect(`${text}\n`).toMatchFileSnapshot('./snapshots/review-failing.txt');
 });
 
+test.each([{}, { strict: true }, { production: false }])(
+  'a report gives its verdict once, with %j',
+  async (plan) => {
+    const text = formatReview(await review(NO_QUORUM, plan));
+    expect(text.match(/\d faults and|The review has/g)).toHaveLength(2);
+    expect(text.split('\n')[0]).toMatch(/^The review has .* 0 faults and/);
+    expect(text.match(/--strict/g) ?? []).toHaveLength('strict' in plan ? 1 : 0);
+  },
+);
+
 test('a finding without steps has only its heading, and what was seen', async () => {
   const result = await review(NO_QUORUM);
   const findings = result.findings.map((finding) => ({ ...finding, steps: [] }));
   expect(formatReview({ ...result, findings })).toMatch(/\[no-quorum\]: .+\n {2}Seen: .+\n\n/);
 });
 
-test('the closing counts add up to the list of rules that were not fully checked', async () => {
+test('the closing counts add up to the number of rules that were not fully checked', async () => {
   const result = await review(NO_QUORUM);
   const rules = result.rules.map((rule) =>
     rule.id === 'no-quorum' ? { ...rule, reason: 'an input is incomplete' } : rule,
   );
   const text = formatReview({ ...result, rules });
-  const [, unchecked, list = ''] = /(\d+) not checked, .* only in part: (.*)\./.exec(text) ?? [];
-  expect(list.split(', ')).toHaveLength(Number(unchecked) + 1);
+  const [, unchecked] = /(\d+) not checked, /.exec(text) ?? [];
+  expect(text).toContain(`\n${Number(unchecked) + 1} rules could not be checked, or only in part.`);
   expect(text).toContain(`${unchecked} not checked, 1 checked only in part, `);
   expect(formatReview(result)).not.toContain('checked only in part');
 });

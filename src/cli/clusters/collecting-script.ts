@@ -14,17 +14,18 @@ error_code() {
   sed -n 's/.*An error occurred (\([A-Za-z0-9.]*\)).*/\1/p' .kms-error |
     sed 1q | grep . || echo UnknownError
 }
-# try_key ARN: prints a result and its reason, or nothing for a key outside the store
+# try_key ARN: prints its date, a result and a reason, or nothing for a key outside the store
 try_key() {
   if ! about=$(kms describe-key --key-id "$1" \
-    --query 'KeyMetadata.[CustomKeyStoreId, KeyState]'); then
+    --query 'KeyMetadata.[CustomKeyStoreId, KeyState, CreationDate]'); then
     code=$(error_code)
-    [ "$code" = NotFoundException ] || echo "undescribed $code"
+    [ "$code" = NotFoundException ] || echo "None undescribed $code"
     return
   fi
   set -- "$1" $about
-  if [ "$2" != "$store" ]; then return 0
-  elif [ "$3" = Disabled ] || [ "$3" = PendingDeletion ]; then echo "skipped $3"
+  [ "$2" = "$store" ] || return 0
+  printf '%s ' "$4"
+  if [ "$3" = Disabled ] || [ "$3" = PendingDeletion ]; then echo "skipped $3"
   elif [ "$try_keys" = no ]; then echo 'skipped TRY_KEYS'
   elif [ "$connection" != CONNECTED ]; then echo "skipped $connection"
   elif [ "$3" = Unavailable ]; then echo 'failed Unavailable'
@@ -53,8 +54,9 @@ print_trial() {
     outcome=$(try_key "$arn")
     [ -n "$outcome" ] || continue
     set -- $outcome
-    printf '%s\n  {"KeyArn": "%s", "Result": "%s"' "$separator" "$arn" "$1"
-    [ $# = 1 ] || printf ', "Reason": "%s"' "$2"
+    printf '%s\n  {"KeyArn": "%s", "Result": "%s"' "$separator" "$arn" "$2"
+    [ $# = 2 ] || printf ', "Reason": "%s"' "$3"
+    [ "$1" = None ] || printf ', "CreationDate": "%s"' "$1"
     printf '}'
     separator=,
   done

@@ -10,7 +10,7 @@ import { describeKey, readCertificates } from '../../core/text/input-keys.js';
 import type { SignedCsr } from '../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport, DecodedCertificate } from '../../protocol/console/api.js';
 import { formatName, readSubject } from '../../core/x509.js';
-import { listExpiries } from '../../verdicts/review/expiry.js';
+import { listExpiries } from '../../verdicts/review/certificates/expiry.js';
 
 const SPKI = { format: 'der', type: 'spki' } as const;
 

@@ -52,6 +52,7 @@ const toRegionCluster = ({
   ClusterId,
   State,
   HsmCount: (Hsms as unknown[]).length,
+  ActiveHsmCount: (Hsms as Fields[]).filter((hsm) => hsm['State'] === 'ACTIVE').length,
   SourceBackupId: SourceBackupId ?? null,
   ClusterCertificate: (Certificates as Fields)['ClusterCertificate'] ?? null,
 });

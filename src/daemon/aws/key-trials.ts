@@ -39,6 +39,9 @@ export async function diagnoseStoreKeys(
   return {
     CustomKeyStoreId: store.id,
     CloudHsmClusterId: cluster.id,
-    Keys: keys.map((key) => diagnose(kms, cluster, key)),
+    Keys: keys.map((key) => ({
+      ...diagnose(kms, cluster, key),
+      CreationDate: Date.parse(key.created) / 1_000,
+    })),
   };
 }

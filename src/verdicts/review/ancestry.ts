@@ -14,6 +14,7 @@ const summarize = (cluster: Item<'clusters'>): Item<'region'> => ({
   ...cluster,
   ...cluster.Certificates,
   HsmCount: cluster.Hsms.length,
+  ActiveHsmCount: cluster.Hsms.filter(({ State }) => State === 'ACTIVE').length,
   showsSource: true,
 });
 
@@ -29,11 +30,12 @@ export function findCluster({ evidence }: Case, id: string): Item<'region'> | un
 export function judgeCluster(
   given: Case,
   id: string,
-): 'is gone' | 'has no HSMs' | 'has HSMs' | undefined {
+): 'is gone' | 'has no HSMs' | 'has no active HSM' | 'has HSMs' | undefined {
   const cluster = findCluster(given, id);
   if (!cluster) return given.evidence.find('region') ? 'is gone' : undefined;
   if (cluster.State.startsWith('DELETE')) return 'is gone';
-  return cluster.HsmCount > 0 ? 'has HSMs' : 'has no HSMs';
+  if (cluster.HsmCount === 0) return 'has no HSMs';
+  return cluster.ActiveHsmCount === 0 ? 'has no active HSM' : 'has HSMs';
 }
 
 /** Each link takes a cluster's description and its source backup, and AWS forgets both in time. */

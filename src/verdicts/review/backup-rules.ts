@@ -3,72 +3,50 @@ import {
   DAY_MS,
   findOrigin,
   formatDate,
-  formatTime,
   isCopy,
   isElsewhere,
   isReady,
   listCopies,
   listOwn,
+  nameBackup,
   newestFirst,
-  parseCertificates,
   takenAt,
   type Backup,
   type Case,
 } from './case.js';
-import { Unchecked, UnknownValue } from './evidence.js';
-import { copyToOtherRegion, refreshCopy, repairBackups } from './remedies/backups.js';
+import { COPY_RULE } from './copy-rule.js';
+import { Unchecked } from './evidence.js';
+import {
+  describeDoubts,
+  describeGap,
+  findBestBackup,
+  listLacking,
+  nameKeys,
+  readStoreKeys,
+} from './key-coverage.js';
+import { copyToOtherRegion, repairBackups } from './remedies/backups.js';
 import { restoreNewerBackup } from './remedies/replacement.js';
-import { guide, unlessActive, unlessTypeHasMtls, type Issue, type ReviewRule } from './rule.js';
-import { findStore } from './stores.js';
+import { guide, unlessActive, type ReviewRule } from './rule.js';
 
 /** AWS promises one a day. */
 const MAX_AGE_MS = 2 * DAY_MS;
 
-/** A backup cannot have a trust anchor whose certificate was issued after it. */
-function* compareWithAnchors(given: Case, copy: Backup): Iterable<Issue> {
-  if (given.cluster.Hsms.length === 0 && !given.evidence.find('anchors')) {
-    const [final] = listOwn(given.evidence.need('backups'), given.cluster.ClusterId);
-    if (final && takenAt(copy) >= takenAt(final)) return;
-    throw new Unchecked('the copy is not of the last backup, and no HSM can list the anchors');
+/** Names the keys that would be lost with the HSMs. */
+function describeUnsavedKeys(given: Case): string | undefined {
+  const keys = readStoreKeys(given);
+  if (!keys) return undefined;
+  const latest = findBestBackup(given, 'here');
+  const lacking = listLacking(keys, latest?.untilMs ?? 0);
+  const sentences: string[] = [];
+  if (lacking.length > 0) {
+    const start = latest
+      ? `The latest backup, ${nameBackup(latest.backup)}, lacks`
+      : 'No READY backup in this region has';
+    sentences.push(`${start} ${nameKeys(lacking)}.`);
   }
-  const starts = given.evidence
-    .need('anchors')
-    .map(({ certificate }) => Date.parse(parseCertificates(certificate)[0]?.validFrom ?? ''));
-  // a certificate that is not valid yet does not show when it was issued
-  const later = starts.filter((ms) => ms > copy.CreateTimestamp && ms <= given.atMs);
-  if (later.length > 0) {
-    const which =
-      later.length === starts.length ? 'every trust anchor' : 'one of the trust anchors';
-    yield {
-      text:
-        `The newest copy, ${copy.BackupId} of ${formatTime(copy.CreateTimestamp)}, is older ` +
-        `than ${which}.`,
-      repair: (plan) => refreshCopy(plan, copy),
-    };
-  }
-  if (starts.some(Number.isNaN)) throw new UnknownValue('the trust anchors cannot be read');
-}
-
-const OLDER_THAN_STORE = {
-  problem: 'The backup in another region is older than the key store',
-  harm: "The copy holds the material of none of the store's KMS keys.",
-};
-
-function* judgeCopyAge(given: Case): Iterable<Issue> {
-  const [copy] = listCopies(given);
-  if (!copy) return;
-  const { CustomKeyStoreId, CreationDate = 0 } = findStore(given) ?? {};
-  if (copy.CreateTimestamp < CreationDate) {
-    yield {
-      about: 'key store',
-      text:
-        `The newest copy, ${copy.BackupId} of ${formatTime(copy.CreateTimestamp)}, is older ` +
-        `than ${CustomKeyStoreId}, which was created at ${formatTime(CreationDate)}.`,
-      wording: OLDER_THAN_STORE,
-      repair: (plan) => refreshCopy(plan, copy),
-    };
-  }
-  if (!unlessAnchor(given)) yield* compareWithAnchors(given, copy);
+  if (latest) sentences.push(...describeDoubts(given, keys, latest));
+  if (keys.gap) sentences.push(`The review ${describeGap('the latest backup', keys.gap)}.`);
+  return sentences.join(' ') || undefined;
 }
 
 /** Without an active HSM, only the newest backup has all keys. */
@@ -77,15 +55,6 @@ function findDoomedBackup(backups: readonly Backup[], cluster: string): Backup |
     .filter((backup) => backup.ClusterId === cluster && !isCopy(backup))
     .sort(newestFirst);
   return newest?.BackupState === 'PENDING_DELETION' ? newest : undefined;
-}
-
-const unlessAnchor = (given: Case): string | false =>
-  unlessTypeHasMtls(given) ||
-  (given.evidence.find('anchors')?.length === 0 && 'there is no trust anchor to compare it with');
-
-function unlessComparable(given: Case): string | false {
-  if (listCopies(given).length === 0) return 'no copy was listed';
-  return findStore(given)?.CreationDate === undefined && unlessAnchor(given);
 }
 
 /** It is no finding, because deleting the original's HSMs after any migration makes one. */
@@ -147,6 +116,7 @@ export const BACKUP_RULES = {
         throw new Unchecked('its first backup is not READY yet');
       yield { text: 'The cluster has no READY backup.', repair: repairBackups };
     },
+    caveat: describeUnsavedKeys,
   },
   'no-remote-backup': {
     kind: 'advice',
@@ -171,25 +141,7 @@ export const BACKUP_RULES = {
       };
     },
   },
-  'stale-remote-backup': {
-    kind: 'advice',
-    title: 'a copy in another region that is older than a trust anchor or the key store',
-    problem: 'The backup in another region is older than a trust anchor of mutual TLS',
-    expectation:
-      "The copy in another region is not older than the trust anchors' certificates, or than a " +
-      'listed key store',
-    harm:
-      'A cluster that is restored from this backup refuses clients whose certificates come from ' +
-      'the newer trust anchor. That cluster also has the old users and passwords from the backup.',
-    example:
-      'you copied a backup in March, and moved the clients to a new CA in June. The copy trusts ' +
-      "only the old CA. This rule also reports a copy that is older than the cluster's KMS key " +
-      'store.',
-    fix: 'Copy a new backup to the other region, and keep the old copy until you have tested it.',
-    source: `inferred from the ${guide('backups')}`,
-    exempt: (given) => unlessActive(given) || unlessComparable(given),
-    judge: judgeCopyAge,
-  },
+  'stale-remote-backup': COPY_RULE,
   'stale-restore': {
     kind: 'advice',
     title: 'a cluster that was restored from an old backup',

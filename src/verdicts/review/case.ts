@@ -2,7 +2,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { tryOr } from '../../core/fallback.js';
 import { readCertificates } from '../../core/text/input-keys.js';
-import { isOther, Unchecked, type Evidence } from './evidence.js';
+import { isOther, Unchecked, type Evidence, type IsIrrelevant } from './evidence.js';
 import type { Item } from './outputs.js';
 import { findRegion } from './pages.js';
 
@@ -47,6 +47,10 @@ export function countByZone({ Hsms }: Item<'clusters'>): Map<string, number> {
   return counts;
 }
 
+/** Whether all HSMs of an activated cluster have failed. Unlike an empty one, it takes no more. */
+export const isDead = ({ State, Hsms }: Item<'clusters'>): boolean =>
+  !State.includes('INITIALIZE') && Hsms.length > 0 && Hsms.every((hsm) => hsm.State === 'DEGRADED');
+
 /** How many HSMs are left if the zone that has the most is lost. */
 export function countSurvivors(byZone: ReadonlyMap<string, number>): number {
   const counts = [...byZone.values()];
@@ -58,6 +62,9 @@ export function listZones({ SubnetMapping, Hsms }: Item<'clusters'>): string[] {
   const used = Hsms.map(({ AvailabilityZone }) => AvailabilityZone);
   return [...new Set([...Object.keys(SubnetMapping), ...used])].sort();
 }
+
+export const nameBackup = ({ BackupId, CreateTimestamp }: Backup): string =>
+  `${BackupId} of ${formatTime(CreateTimestamp)}`;
 
 export const isReady = ({ BackupState }: Backup): boolean => BackupState === 'READY';
 export const isCopy = (backup: Backup): boolean =>
@@ -80,10 +87,25 @@ export function isElsewhere(backup: Backup, { cluster }: Case): boolean {
   return region === undefined || !zone ? isCopy(backup) : !zone.startsWith(region);
 }
 
-/** The usable copies in other regions, newest first. A copy has the date of its original. */
+/**
+ * A copy is as old as the backup that it was made from. CopyBackupToRegion returns that date as
+ * CreateTimestamp, but AWS does not document it for DescribeBackups, so a listed original decides.
+ */
+export function listDated({ evidence }: Case, isIrrelevant?: IsIrrelevant): Backup[] {
+  const backups = evidence.listKnown('backups', isIrrelevant);
+  const dates = new Map(backups.map((backup) => [backup.BackupId, backup.CreateTimestamp]));
+  return backups.map((backup) => ({
+    ...backup,
+    CreateTimestamp: Math.min(
+      backup.CreateTimestamp,
+      dates.get(backup.SourceBackup ?? '') ?? Infinity,
+    ),
+  }));
+}
+
+/** The usable copies in other regions, newest first. */
 export const listCopies = (given: Case): Backup[] =>
-  given.evidence
-    .listKnown('backups', (unread) => unread['SourceCluster'] === undefined)
+  listDated(given, (unread) => unread['SourceCluster'] === undefined)
     .filter((backup) => backup.SourceCluster === given.cluster.ClusterId)
     .filter((backup) => isReady(backup) && isElsewhere(backup, given))
     .sort(newestFirst);

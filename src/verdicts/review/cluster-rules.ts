@@ -6,11 +6,19 @@ import { checkClaim } from '../../protocol/cloudhsm/trust-anchor.js';
 import { isKeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { Unchecked, UnknownValue } from './evidence.js';
-import { countByZone, countSurvivors, findExpiry, parseCertificates, type Case } from './case.js';
-import { findAuthorities } from './authorities.js';
-import { buildChain } from './chain.js';
-import { listExpiries } from './expiry.js';
-import { EXTENSION_RULE, needsNewCa } from './extension-rule.js';
+import {
+  countByZone,
+  countSurvivors,
+  findExpiry,
+  isDead,
+  parseCertificates,
+  type Case,
+} from './case.js';
+import { findAuthorities } from './certificates/authorities.js';
+import { buildChain } from './certificates/chain.js';
+import { listExpiries } from './certificates/expiry.js';
+import { EXTENSION_RULE, needsNewCa } from './certificates/extension-rule.js';
+import { LENGTH_RULE } from './certificates/length-rule.js';
 import {
   activate,
   completeChain,
@@ -22,7 +30,14 @@ import {
 import { replaceHsm, watchDegradedCluster } from './remedies/hsms.js';
 import type { Plan, Repair } from './remedies/plan.js';
 import { addSecondZone, addSpareHsms, startAgain } from './remedies/zones.js';
-import { guide, unlessHsms, unlessRunning, type Issue, type ReviewRule } from './rule.js';
+import {
+  guide,
+  unlessHsms,
+  unlessRunning,
+  unlessUninitialized,
+  type Issue,
+  type ReviewRule,
+} from './rule.js';
 
 function replaceCertificate(plan: Plan): void {
   if (plan.given.cluster.State !== 'UNINITIALIZED') return prepareForExpiry(plan);
@@ -42,9 +57,6 @@ function* judgeZones({ cluster }: Case): Iterable<Issue> {
   if (another === undefined)
     yield { text: `All active HSMs are in ${zone}.`, repair: addSecondZone };
 }
-
-const unlessUninitialized = ({ cluster: { State } }: Case): string | false =>
-  State !== 'UNINITIALIZED' && 'the rule is only for an UNINITIALIZED cluster';
 
 function needRequest({ cluster }: Case): ReturnType<typeof readRequest> | undefined {
   const csr = cluster.Certificates?.ClusterCsr;
@@ -132,6 +144,12 @@ const isAmong = (known: readonly string[], state: string): boolean => known.incl
 const hasUnknownState = ({ cluster: { State, Hsms } }: Case): boolean =>
   !isAmong(CLUSTER_STATES, State) || Hsms.some((hsm) => !isAmong(HSM_STATES, hsm.State));
 
+const ALL_DEGRADED = {
+  problem: 'Every HSM of the cluster is degraded',
+  harm: 'No key of the cluster works. Keys that no backup has are lost unless an HSM recovers.',
+  fix: 'Keep the cluster, restore its latest backup into a new one, and move any key store there.',
+};
+
 export const CLUSTER_RULES = {
   'not-activated': {
     kind: 'fault',
@@ -168,15 +186,17 @@ export const CLUSTER_RULES = {
     *judge(given) {
       const { cluster } = given;
       const degraded = cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
+      const wording = isDead(cluster) && { wording: ALL_DEGRADED };
       for (const hsm of degraded) {
         yield {
           about: hsm.HsmId,
           text: `${hsm.HsmId} is DEGRADED.`,
           repair: (plan) => replaceHsm(plan, hsm),
+          ...wording,
         };
       }
       if (cluster.State === 'DEGRADED')
-        yield { text: 'The cluster is DEGRADED.', repair: watchDegradedCluster };
+        yield { text: 'The cluster is DEGRADED.', repair: watchDegradedCluster, ...wording };
       if (hasUnknownState(given))
         throw new UnknownValue('the cluster or an HSM has an unknown state');
     },
@@ -226,6 +246,7 @@ export const CLUSTER_RULES = {
     judge: judgeExpiry,
   },
   'certificate-extensions': EXTENSION_RULE,
+  'long-trust-anchor': LENGTH_RULE,
   'hsm-identity': {
     kind: 'fault',
     title: 'an HSM that cannot be verified',

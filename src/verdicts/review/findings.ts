@@ -18,6 +18,7 @@ export const REPAIR_ORDER: readonly string[] = [
   'hsm-identity',
   'invalid-claim',
   'certificate-extensions',
+  'long-trust-anchor',
   'not-activated',
   'no-recent-backup',
   'open-group',

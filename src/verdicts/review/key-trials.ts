@@ -2,38 +2,12 @@
 import { lastPart } from '../../core/arn.js';
 import { count } from '../analysis/record-text.js';
 import type { Case } from './case.js';
-import { isOther, Unchecked } from './evidence.js';
-import type { Item } from './outputs.js';
+import { Unchecked } from './evidence.js';
 import { examineFailedKey } from './remedies/failed-key.js';
 import { recoverMaterial } from './remedies/lost-material.js';
 import type { Issue } from './rule.js';
 import { findOwnStore, type Store } from './stores.js';
-
-type TriedKey = Item<'trials' | 'collectedTrials'>['Keys'][number];
-
-interface Trial {
-  readonly keys: readonly TriedKey[];
-  /** why the account's keys could not be listed */
-  readonly listErrorCode: string | undefined;
-  /** whether the evidence has the trials of both scripts */
-  readonly isMerged: boolean;
-}
-
-/**
- * If both scripts have a result for a key, the one that is later in this list counts. A trial has
- * no date, so a key that worked in one of them makes up for nothing in the other.
- */
-const RESULTS: readonly TriedKey['Result'][] = [
-  'working',
-  'undescribed',
-  'skipped',
-  'untried',
-  'failed',
-  'missing',
-];
-
-const DENIED = 'AccessDeniedException';
-const isDenied = (code: string | undefined): boolean => code === DENIED;
+import { DENIED, findTrial, isDenied, type Trial, type TriedKey } from './tried-keys.js';
 
 const MISSING_MATERIAL = {
   problem: 'The cluster lacks the material of a KMS key in its key store',
@@ -49,37 +23,6 @@ const FAILED_KEY = {
     'Nothing that such a key has encrypted can be decrypted now. The cluster may lack its ' +
     'material, which is lost for good with the last cluster or backup that has it.',
 };
-
-/** A trial from before the store has moved says nothing about this cluster. */
-function findOutput<N extends 'trials' | 'collectedTrials'>(
-  { evidence }: Case,
-  name: N,
-  { CustomKeyStoreId, CloudHsmClusterId }: Store,
-): Item<N> | undefined {
-  return evidence
-    .listKnown(name, (unread) => isOther(unread['CustomKeyStoreId'], CustomKeyStoreId))
-    .filter((candidate) => candidate.CustomKeyStoreId === CustomKeyStoreId)
-    .find((candidate) => candidate.CloudHsmClusterId === CloudHsmClusterId);
-}
-
-/** @returns undefined without a trial. Keys that are pending deletion have been given up */
-function findTrial(given: Case, store: Store): Trial | undefined {
-  const compared = findOutput(given, 'trials', store);
-  const collected = findOutput(given, 'collectedTrials', store);
-  if (!compared && !collected) return undefined;
-  // the collecting script has its own result for a key that the other may not use
-  const comparedKeys = (compared?.Keys ?? []).filter((key) => !collected || !isDenied(key.Reason));
-  const byArn = new Map<string, TriedKey>();
-  for (const key of [...comparedKeys, ...(collected?.Keys ?? [])]) {
-    const other = byArn.get(key.KeyArn) ?? key;
-    if (RESULTS.indexOf(key.Result) >= RESULTS.indexOf(other.Result)) byArn.set(key.KeyArn, key);
-  }
-  return {
-    keys: [...byArn.values()].filter(({ Reason }) => Reason !== 'PendingDeletion'),
-    listErrorCode: collected?.ListError,
-    isMerged: compared !== undefined && collected !== undefined,
-  };
-}
 
 /** Each key is an issue, so that a baseline which accepts one loss does not hide the next. */
 export function* judgeTriedKeys(given: Case, store: Store): Iterable<Issue> {

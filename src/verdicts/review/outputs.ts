@@ -209,12 +209,15 @@ const keyStore: typeof knownOfStore = (value) => {
 /** Gives a list of all clusters a field of its own, because a plain one may have been filtered. */
 export const REGION_QUERY =
   '{RegionClusters: Clusters[].{ClusterId: ClusterId, State: State, HsmCount: length(Hsms), ' +
+  'ActiveHsmCount: length(Hsms[?State==`"ACTIVE"`]), ' +
   'SourceBackupId: SourceBackupId, ClusterCertificate: Certificates.ClusterCertificate}}';
 
 const knownOfListed = open({
   ClusterId: word,
   State: word,
   HsmCount: number,
+  /** absent from the query of 0.16.0 and earlier */
+  ActiveHsmCount: optional(number),
   SourceBackupId: maybe,
   ClusterCertificate: pem,
 });
@@ -236,6 +239,8 @@ const trial = open({
       KeyArn: word,
       Result: oneOf('working', 'missing', 'untried'),
       Reason: reason,
+      /** only from the daemon */
+      CreationDate: optional(time),
     }),
   ),
 });
@@ -251,6 +256,8 @@ const collectedTrial = open({
       KeyArn: word,
       Result: oneOf('working', 'failed', 'untried', 'skipped', 'undescribed'),
       Reason: reason,
+      /** absent from the scripts of 0.16.0 and earlier */
+      CreationDate: optional(time),
     }),
   ),
 });

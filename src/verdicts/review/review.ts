@@ -2,7 +2,7 @@
 import { KeyspanError } from '../../core/errors.js';
 import type { EvidenceFile, Review, ReviewedRule } from '../../protocol/cloudhsm/review.js';
 import { BACKUP_RULES } from './backup-rules.js';
-import { requireFittingCertificates } from './authorities.js';
+import { requireFittingCertificates } from './certificates/authorities.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
 import { Evidence, Unchecked, UnknownValue } from './evidence.js';
 import { dismissForeignItems } from './foreign-items.js';

@@ -42,6 +42,9 @@ export interface ReviewRule {
 export const unlessActive = ({ cluster: { State } }: Case): string | false =>
   /INITIALIZE|^CREATE_IN|^DELETE/.test(State) && `the cluster is ${State}`;
 
+export const unlessUninitialized = ({ cluster: { State } }: Case): string | false =>
+  State !== 'UNINITIALIZED' && 'the rule is only for an UNINITIALIZED cluster';
+
 /** Root CAs are kept in clusters without HSMs, of which only the backups can be judged. */
 export const unlessHsms = ({ cluster }: Case): string | false =>
   cluster.Hsms.length === 0 && 'the cluster has no HSMs';

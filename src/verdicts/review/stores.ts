@@ -1,7 +1,7 @@
 // Which key store depends on the cluster under review.
 import { findCluster, judgeCluster, traceAncestry } from './ancestry.js';
 import { parseCertificates, type Case } from './case.js';
-import { isSignedBy } from './chain.js';
+import { isSignedBy } from './certificates/chain.js';
 import { isOtherUser } from './evidence.js';
 import type { Item } from './outputs.js';
 
@@ -31,7 +31,7 @@ export function judgeStoreCluster(given: Case, store: Store): ReturnType<typeof 
 
 function hasLostCluster(given: Case, store: Store): boolean {
   const state = judgeStoreCluster(given, store);
-  return state === 'is gone' || state === 'has no HSMs';
+  return state !== undefined && state !== 'has HSMs';
 }
 
 /** The cluster's own store, or else that of an ancestor that can no longer serve it. */

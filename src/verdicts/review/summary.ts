@@ -13,18 +13,24 @@ import {
   listApprovers,
   listCopies,
   listOwn,
+  nameBackup,
   parseCertificates,
   type Backup,
   type Case,
 } from './case.js';
+import { findAuthorities } from './certificates/authorities.js';
 
 const join = (parts: readonly string[] | undefined): string | undefined =>
   parts && (parts.join(', ') || 'none');
 
-function describeCertificate(pem: string | undefined): string | undefined {
-  const [[first], endMs] = [parseCertificates(pem), findExpiry(pem) ?? 0];
-  const issuer = formatName(first?.issuer);
-  return first && `until ${formatDate(endMs)}, from ${issuer}, SHA-256 ${first.fingerprint256}`;
+/** @param authorities the CAs above it. A chain lasts only as long as each of its certificates */
+function describeCertificate(pem: string | undefined, authorities = ''): string | undefined {
+  const [first] = parseCertificates(pem);
+  if (!first) return undefined;
+  const endMs = Math.min(findExpiry(pem) ?? 0, findExpiry(authorities) ?? Infinity);
+  const cause = endMs < Date.parse(first.validTo) - DAY_MS ? ' (when a CA expires)' : '';
+  const issuer = formatName(first.issuer);
+  return `until ${formatDate(endMs)}${cause}, from ${issuer}, SHA-256 ${first.fingerprint256}`;
 }
 
 function describeAge({ CreateTimestamp }: Backup, atMs: number): string {
@@ -46,7 +52,7 @@ export function summarize(given: Case): Record<string, string> {
   const level = findEnforcement(given);
   const backups = evidence.find('backups');
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
-    join(all.slice(0, 1).map((one) => `${one.BackupId} of ${formatTime(one.CreateTimestamp)}`));
+    join(all.slice(0, 1).map(nameBackup));
   const [copy] = listCopies(given);
   const keys = evidence.find('keys');
   const entries = {
@@ -65,7 +71,10 @@ export function summarize(given: Case): Record<string, string> {
           .map(({ certificate }) => describeCertificate(certificate) ?? 'unreadable')
           .join('; ')
       : join(evidence.find('anchors') && []),
-    certificate: describeCertificate(Certificates?.ClusterCertificate ?? certificates.signedCert),
+    certificate: describeCertificate(
+      Certificates?.ClusterCertificate ?? certificates.signedCert,
+      certificates.trustAnchor ?? findAuthorities(given),
+    ),
     'latest backup': backups && describeBackups(listOwn(backups, ClusterId)),
     'remote copy': copy
       ? `${describeBackups([copy])}, ${describeAge(copy, atMs)}`

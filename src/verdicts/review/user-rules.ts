@@ -61,6 +61,26 @@ const unlessQuorum = (given: Case): string | false => {
   return unlessRunning(given) || (hasNone && 'there is no quorum');
 };
 
+const UNGUARDED_MTLS = {
+  problem: "One admin can change mutual TLS without anyone's approval",
+  harm:
+    'One admin alone can admit other clients, or lock out yours. Enforcing mutual TLS also shuts ' +
+    'out a KMS key store.',
+  fix: 'With an approver to spare, raise the quorum value of the service "cluster" to 2.',
+};
+
+/** The remedy raises every service, so a cluster without any quorum has only one finding. */
+function* judgeQuorums({ evidence }: Case): Iterable<Issue> {
+  const { user = 1, cluster } = needValues(evidence);
+  if (user <= 1) {
+    const text = 'The quorum value for managing users (service "user") is 1.';
+    yield { text, repair: requireQuorum };
+  } else if (cluster !== undefined && cluster <= 1) {
+    const text = 'The quorum value for changing mutual TLS (service "cluster") is 1.';
+    yield { about: 'cluster', text, wording: UNGUARDED_MTLS, repair: requireQuorum };
+  }
+}
+
 const DISPUTED_KEY = {
   problem: 'The HSMs disagree on an attribute of a key',
   harm: 'What the key may do depends on which HSM answers, and the key cannot be replicated.',
@@ -126,20 +146,16 @@ export const USER_RULES = {
     kind: 'advice',
     title: 'no quorum for managing users',
     problem: "One admin can manage users without anyone's approval",
-    expectation: 'Managing users needs a quorum of admins',
+    expectation:
+      'Managing users, and mutual TLS where the cluster has it, needs a quorum of admins',
     harm: "One admin alone can reset the password of a key's owner, and then use the key.",
+    example:
+      'the quorum value of the service "user" is 1. This rule also reports a value of 1 for the ' +
+      'service "cluster", which protects the settings of mutual TLS.',
     fix: 'Have three admins register approval keys, and only then raise the quorums to 2.',
     source: guide('bp-hsm-user-management'),
     exempt: unlessRunning,
-    judge: ({ evidence }) =>
-      (needValues(evidence)['user'] ?? 1) <= 1
-        ? [
-            {
-              text: 'The quorum value for managing users (service "user") is 1.',
-              repair: requireQuorum,
-            },
-          ]
-        : [],
+    judge: judgeQuorums,
   },
   'quorum-bypass': {
     kind: 'fault',

@@ -85,6 +85,10 @@ test('a review says which keys fail, and how many were not tried', MANY_STEPS, a
       dead.map((id) => `key-store-unfit: the trial of ${id}`).sort(),
     );
     expect(caveat).toBe('1 KMS key was not tried: 1 disabled.');
+    const [{ Keys }] = JSON.parse(
+      readFileSync(at('collected/collected-trials.json'), 'utf8'),
+    ).CollectedTrials;
+    expect(Keys.filter(({ CreationDate }) => CreationDate)).toHaveLength(5);
     expect(readdirSync(at('collected')).filter((name) => name.startsWith('.'))).toEqual([]);
     const [command] = findings[0].steps[0].commands;
     await expect(cluster.shell(command)).rejects.toThrow('KMSInvalidStateException');

@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
-import { formatJunit, formatReview } from '../../../src/verdicts/review-report.js';
+import { isUnchecked } from '../../../src/protocol/review-terms.js';
+import { formatReview } from '../../../src/verdicts/review-report.js';
 import { BACKUP, ID, NOW, review } from '../../support/review/saved-outputs.js';
 import { changeOutputs, DAY, STORE } from '../../support/review/whole-outputs.js';
 
@@ -12,13 +13,18 @@ const MISSING = { Result: 'missing' };
 const untried = (Reason: string) => ({ Result: 'untried', Reason });
 
 function tried(keys: object[], more = {}) {
-  const Keys = keys.map((key, at) => ({ KeyArn: `arn:aws:kms:r-1:1:key/key-${at}`, ...key }));
+  const Keys = keys.map((key, at) => ({
+    KeyArn: `arn:aws:kms:r-1:1:key/key-${at}`,
+    CreationDate: NOW / 1_000 - 500 * DAY,
+    ...key,
+  }));
   const trial = { CustomKeyStoreId: STORE, CloudHsmClusterId: ID, Keys, ...more };
   return { trials: { KeyStoreTrials: [trial] } };
 }
 
 const reviewWith = (changes: Record<string, unknown>, plan = {}) =>
   review(changeOutputs(changes), plan);
+const listUnchecked = ({ rules }: Review) => rules.filter(isUnchecked).map(({ id }) => id);
 const findRule = ({ rules }: Review) => rules.find(({ id }) => id === 'key-store-unfit');
 const NOT_TRIED = expect.stringContaining('were not tried, and their number is unknown');
 const ONE_UNTRIED = expect.stringContaining('1 KMS key was not tried');
@@ -111,21 +117,21 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   const usual = await reviewWith(changes);
   expect(findRule(usual)).toMatchObject({ result, caveat });
   expect(usual.passed).toBe(result !== 'fault');
-  expect((await reviewWith(changes, { strict: true })).passed).toBe(result === 'passed');
+  if (result === 'passed') expect(listUnchecked(usual)).not.toContain('key-store-unfit');
 });
 
-test('without a trial the report says so, and its JUnit results are the same', async () => {
-  const without = await reviewWith({}, { strict: true });
-  const withTrial = await reviewWith(tried([WORKING]), { strict: true });
-  expect(formatReview(without)).toContain(`The KMS keys of ${STORE} were not tried`);
-  expect(formatJunit(without)).toBe(formatJunit(withTrial));
+test('without a trial the report says so', async () => {
+  expect(formatReview(await reviewWith({}))).toContain(`The KMS keys of ${STORE} were not tried`);
 });
 
 test.each([{ Result: 'hunter2' }, untried('the password hunter2 is wrong')])(
   'an unknown value in a trial fails the review, and is not quoted: %j',
   async (key) => {
     const result = await reviewWith(tried([key]));
-    expect(result).toMatchObject({ passed: false, inDoubt: ['key-store-unfit'] });
+    expect(result).toMatchObject({
+      passed: false,
+      inDoubt: ['stale-remote-backup', 'key-store-unfit'],
+    });
     expect(JSON.stringify(result)).not.toContain('hunter2');
   },
 );

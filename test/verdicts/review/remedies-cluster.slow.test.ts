@@ -121,6 +121,17 @@ describe('an active cluster', MANY_STEPS, () => {
     await cluster.expectWorking();
   });
 
+  test('a key store whose HSMs are all dead', async () => {
+    const cluster = await ReviewedCluster.start();
+    await cluster.createStore();
+    await cluster.backUp();
+    for (const { HsmId: id } of await cluster.account.active(cluster.id, 2)) {
+      await cluster.hsms.ask('HsmStop', { id });
+    }
+    await cluster.repair(['hsm-degraded', 'key-store-unfit: hsms']);
+    await cluster.expectWorking();
+  });
+
   test('a restore of an old backup', async () => {
     const cluster = await ReviewedCluster.start({ hsms: 1 });
     const old = await cluster.backUp();

@@ -221,7 +221,7 @@ test('the step before an HSM is deleted reads more than ten keys', async () => {
   expect(result.findings[0].remedy).toMatch(/key list --verbose --max-items \d{5}/);
 });
 
-test('a copy must not be older than the key store, and the summary gives its age', async () => {
+test('without the dates of keys, a copy must not be older than the store, and the summary gives its age', async () => {
   const withAge = (days: number) =>
     reviewWith({ 'copies.Backups.0.CreateTimestamp': NOW / 1_000 - days * DAY });
   const [newer, older] = await Promise.all([withAge(299), withAge(301)]);

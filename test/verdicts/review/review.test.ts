@@ -234,7 +234,6 @@ describe('remedies', () => {
 
   test.each([
     { Hsms: [...hsms('a'), { ...hsms('b')[0], State: 'CREATE_IN_PROGRESS' }] },
-    { Hsms: [{ ...hsms('a')[0], State: 'DEGRADED' }] },
     { State: 'MODIFY_IN_PROGRESS' },
   ])('change nothing in a cluster with %j', async (fields) => {
     const result = await review({ ...withCluster(fields), values: cli({ user: 2, quorum: 1 }) });
@@ -307,7 +306,7 @@ test('the command reads UTF-16, goes by the dates of the files, and has a baseli
   expect((await run('--at', '2020-01-01')).code).toBe(252);
   expect((await run('--save', folder)).code).toBe(252);
 
-  expect(advised.stdout.toString()).toMatch(/^0 faults .* only in part: .*open-group/m);
+  expect(advised.stdout.toString()).toMatch(/^Not checked, or only in part:$[^]*open-group/m);
   expect((await run('--strict', '--junit', junit)).code).toBe(1);
   expect(readFileSync(junit, 'utf8')).toContain('<failure message="it needs');
 

@@ -38,7 +38,13 @@ const OLD_RESTORE = {
   'backups.Backups.1': backupOfOriginal('source', 600),
   'backups.Backups.2': backupOfOriginal('newer', 550),
 };
-const Keys = [{ KeyArn: 'arn:aws:kms:r-1:1:key/lost', Result: 'missing' }];
+const Keys = [
+  {
+    KeyArn: 'arn:aws:kms:r-1:1:key/lost',
+    Result: 'missing',
+    CreationDate: NOW / 1_000 - 580 * DAY,
+  },
+];
 const LOST_MATERIAL = {
   trials: { KeyStoreTrials: [{ CustomKeyStoreId: STORE, CloudHsmClusterId: ID, Keys }] },
 };

@@ -167,7 +167,11 @@ function raiseQuorums(plan: Plan, services: readonly Service[], value: number): 
   }
 }
 
-export const requireQuorum = (plan: Plan): void => raiseQuorums(plan, ['quorum', 'user'], 2);
+export function requireQuorum(plan: Plan): void {
+  // hsm1.medium lacks the service "cluster"
+  const hasCluster = plan.state.quorums.cluster !== undefined;
+  raiseQuorums(plan, hasCluster ? ['quorum', 'user', 'cluster'] : ['quorum', 'user'], 2);
+}
 
 export const closeBypass = (plan: Plan): void =>
   raiseQuorums(plan, ['quorum'], findHighestQuorum(plan));

@@ -70,6 +70,24 @@ export function orderChain(plan: Plan, authorities: readonly X509Certificate[]):
   );
 }
 
+export function shortenChain(plan: Plan): void {
+  plan.add(
+    'If this cluster will never back a KMS key store, accept this finding with --baseline. ' +
+      'Otherwise do not initialize it yet.',
+  );
+  plan.add(
+    'Have the CSR signed by a CA with a shorter chain, such as one that is directly below its ' +
+      'root. Review the cluster again with that certificate and chain.',
+  );
+}
+
+export function stripChain(plan: Plan): void {
+  plan.add(
+    "Remove the text around the certificates in the trust anchor's file. They are short enough " +
+      'without it. Then review the cluster again.',
+  );
+}
+
 export function prepareForExpiry(plan: Plan): void {
   plan.add(
     "Ask AWS's support what happens at the expiry, because its guide has no way to renew " +

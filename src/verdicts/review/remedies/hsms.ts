@@ -1,9 +1,9 @@
 // Steps that add and delete HSMs.
-import { differs, listZones } from '../case.js';
+import { differs, isDead, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
 import { LIST_ALL_KEYS } from './lookups.js';
-import type { Plan } from './plan.js';
+import { DeadEnd, type Plan } from './plan.js';
 import { toIdentifier, variable } from './shell.js';
 import { sh, type Word } from '../../../core/text/shell-words.js';
 
@@ -77,7 +77,9 @@ export function checkQuota(plan: Plan, added: number): void {
   );
 }
 
+/** @throws DeadEnd if all HSMs have failed, because a DEGRADED cluster refuses CreateHsm */
 export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
+  if (isDead(plan.given.cluster)) throw new DeadEnd('dead-hsms');
   const { hsmsByZone } = plan.state;
   makeRoom(plan, zone);
   const isCopyDue = plan.isOpen('no-remote-backup') || plan.isOpen('stale-remote-backup');
@@ -138,6 +140,7 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
     deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, HsmId);
     return addHsm(plan, AvailabilityZone);
   }
+  if (isDead(plan.given.cluster)) throw new DeadEnd('dead-hsms');
   if (plan.state.hsmsByZone.size === 0) {
     return plan.add(
       `Ask AWS's support, and keep ${HsmId}. No HSM is active, so it may hold keys that no ` +

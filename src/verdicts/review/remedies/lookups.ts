@@ -1,5 +1,6 @@
 // What a remedy says if it lacks evidence.
 import { sh } from '../../../core/text/shell-words.js';
+import { isDead } from '../case.js';
 import { REGION_QUERY, type OutputName } from '../outputs.js';
 import { findGroup } from '../network.js';
 import { Obstacle, type Plan } from './plan.js';
@@ -19,7 +20,7 @@ function listMissing({ given }: Plan): Lookup[] {
   if (hasMtls) ofHsms.push('anchors');
   if (mayEnforce) ofHsms.push('enforcement');
   const names: Lookup[] = ['backups', 'subnets', 'routeTables', 'keyStores'];
-  if (cluster.Hsms.length > 0) names.push(...ofHsms);
+  if (cluster.Hsms.length > 0 && !isDead(cluster)) names.push(...ofHsms);
   const missing = names.filter((name) => !evidence.find(name));
   // EC2 does not know the made-up subnets that a cluster in Keyspan may have
   const hasGroup = findGroup(given) !== undefined || evidence.find('groups')?.length === 0;

@@ -2,7 +2,7 @@
 // guide does, would lose the keys that are newer than that backup.
 import { formatStage, RECOVERY } from '../../../core/recovery/runbook.js';
 import { sh } from '../../../core/text/shell-words.js';
-import { judgeCluster, traceAncestry } from '../ancestry.js';
+import { findCluster, judgeCluster, traceAncestry } from '../ancestry.js';
 import {
   formatTime,
   isCopy,
@@ -12,6 +12,9 @@ import {
   type Backup,
   type Case,
 } from '../case.js';
+import { findSourceTime, isOlderThan, listKeyIds } from '../key-coverage.js';
+import { findOwnStore } from '../stores.js';
+import { findTrial, type TriedKey } from '../tried-keys.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
 
@@ -25,8 +28,29 @@ function findLastBackup({ evidence, cluster }: Case, ancestor: string): Backup |
   return last?.BackupId === cluster.SourceBackupId ? undefined : last;
 }
 
+function listLostKeys(given: Case): TriedKey[] {
+  const store = findOwnStore(given);
+  const trial = store && findTrial(given, store);
+  return trial?.keys.filter(({ Result }) => Result === 'missing') ?? [];
+}
+
+/** False for a key without a date, because then no backup is known to be new enough. */
+function canHave(given: Case, backup: Backup, key: TriedKey): boolean {
+  if (!isOlderThan(key, backup.CreateTimestamp)) return false;
+  const { ClusterId, SourceBackupId, CreateTimestamp: restoredMs = Infinity } = given.cluster;
+  if (backup.ClusterId !== ClusterId || SourceBackupId === undefined) return true;
+  // this cluster never got a key from between its source backup and its own creation
+  const sourceMs = findSourceTime(given, ClusterId) ?? 0;
+  return isOlderThan(key, sourceMs) || !isOlderThan(key, restoredMs);
+}
+
 interface Sources {
+  readonly lost: readonly TriedKey[];
+  /** the ancestors that may have an active HSM */
   readonly clusters: readonly string[];
+  /** the ancestors whose HSMs have all failed */
+  readonly dead: readonly string[];
+  /** the last backups of the ancestors that are not among `clusters` */
   readonly backups: readonly Backup[];
 }
 
@@ -34,39 +58,62 @@ interface Sources {
 function listSources(given: Case): Sources {
   const { ancestors } = traceAncestry(given);
   const clusters = ancestors.filter((id) => judgeCluster(given, id) === 'has HSMs');
+  const dead = ancestors.filter((id) => judgeCluster(given, id) === 'has no active HSM');
   const backups = ancestors
     .filter((id) => !clusters.includes(id))
     .flatMap((id) => findLastBackup(given, id) ?? []);
-  return { clusters, backups };
+  return { lost: listLostKeys(given), clusters, dead, backups };
 }
+
+const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
+  lost.some((key) => canHave(given, backup, key));
 
 /** The cluster's own backup comes last, because it helps only if the cluster once had the keys. */
-function chooseBackup(given: Case, { clusters, backups }: Sources): Backup | undefined {
+function chooseBackup(given: Case, sources: Sources): Backup | undefined {
+  const { clusters, backups } = sources;
   const ofRunning = clusters.flatMap((id) => findLastBackup(given, id) ?? []).filter(isReady);
   const own = listOwn(given.evidence.listKnown('backups'), given.cluster.ClusterId);
-  return [...ofRunning, ...backups, ...own][0];
+  return [...ofRunning, ...backups, ...own].find((backup) => canHelp(given, sources, backup));
 }
 
-function describeBackup(backup: Backup | undefined): string {
+const isUndated = ({ CreationDate }: TriedKey): boolean => CreationDate === undefined;
+
+function describeBackup(given: Case, sources: Sources): string {
   const need = 'The backup must be from a time when its cluster had the material';
-  if (!backup) return `${need}, and the evidence lists none that is likely to have it.`;
+  const backup = chooseBackup(given, sources);
+  if (!backup) {
+    return sources.lost.some(isUndated)
+      ? `${need}, and so newer than the CreationDate that describe-key shows for the key.`
+      : `${need}, and the evidence lists none that is likely to have it.`;
+  }
   const { BackupId, ClusterId, CreateTimestamp } = backup;
   const time = formatTime(CreateTimestamp);
-  return `${need}. The likeliest is ${BackupId}, a backup of ${ClusterId} from ${time}.`;
+  const others = sources.lost.filter((key) => !isUndated(key) && !canHave(given, backup, key));
+  const limit = others.length > 0 ? ` It cannot have ${listKeyIds(others)}.` : '';
+  return `${need}. The likeliest is ${BackupId}, a backup of ${ClusterId} from ${time}.${limit}`;
 }
+
+const describeDead = ({ dead }: Sources): string =>
+  dead.map((id) => ` ${id} has no active HSM. Ask AWS's support whether one can recover.`).join('');
+
+/** Older evidence counts a cluster's HSMs without their states. */
+const describeRunning = (given: Case, id: string): string =>
+  findCluster(given, id)?.ActiveHsmCount === undefined
+    ? ` ${id} may have the material, if one of its HSMs is active.`
+    : ` ${id} still runs, and may have the material.`;
 
 function recoverByHand(plan: Plan, sources: Sources): void {
   const places = [
     ...sources.clusters,
-    ...sources.backups.map(
-      ({ BackupId, ClusterId }) => `${BackupId}, the last backup of ${ClusterId}`,
-    ),
+    ...sources.backups
+      .filter((backup) => canHelp(plan.given, sources, backup))
+      .map(({ BackupId, ClusterId }) => `${BackupId}, the last backup of ${ClusterId}`),
   ];
   const hint = places.length > 0 ? ` Begin with ${places.join(', then ')}.` : '';
   plan.add(
     'Delete no cluster or backup. Look for the material in a cluster that has backed the store, ' +
       `or in its backups.${hint} Restore a backup into a temporary cluster, and add HSMs to ` +
-      `that. ${describeBackup(chooseBackup(plan.given, sources))}`,
+      `that. ${describeBackup(plan.given, sources)}${describeDead(sources)}`,
   );
   plan.add(
     `Compare that cluster with ${plan.clusterId} by docs/compare-clusters.sh. As an admin, run ` +
@@ -81,8 +128,10 @@ function recoverByHand(plan: Plan, sources: Sources): void {
 
 function recoverWithRunbook(plan: Plan, sources: Sources): void {
   const backup = chooseBackup(plan.given, sources);
-  const running = sources.clusters.map((id) => ` ${id} still runs, and may have it too.`).join('');
-  plan.add(`Delete no cluster or backup. ${describeBackup(backup)}${running}`);
+  const running = sources.clusters.map((id) => describeRunning(plan.given, id)).join('');
+  const places = describeBackup(plan.given, sources) + running + describeDead(sources);
+  const choice = backup ? '' : ' Go on only if you find such a backup, and set BACKUP to its id.';
+  plan.add(`Delete no cluster or backup. ${places}${choice}`);
   plan.add(RECOVERY, [
     formatStage('recover', {
       AWS_REGION: plan.region,
@@ -101,7 +150,10 @@ function recoverWithRunbook(plan: Plan, sources: Sources): void {
 export function recoverMaterial(plan: Plan): void {
   if (!plan.begin('lost material')) return;
   const sources = listSources(plan.given);
-  const doomed = sources.backups.filter((backup) => !isReady(backup));
+  // cancelling a deletion is harmless, so only a date can rule that out
+  const doomed = sources.backups
+    .filter((backup) => !isReady(backup))
+    .filter((backup) => sources.lost.some(isUndated) || canHelp(plan.given, sources, backup));
   if (doomed.length > 0) {
     plan.add(
       'Cancel the deletion of the backups that may have the only copy of the material.',

@@ -116,7 +116,7 @@ export class Obstacle extends Error {
 
 /** Only another cluster helps. The steps that lead to it replace all steps of the finding. */
 export class DeadEnd extends Error {
-  readonly kind: 'lockout' | 'no-backup';
+  readonly kind: 'lockout' | 'no-backup' | 'dead-hsms';
 
   /** @param reason why nobody can change users any more */
   constructor(kind: DeadEnd['kind'], reason?: string) {

@@ -1,6 +1,7 @@
 // The one procedure that replaces a cluster with a new one from a backup, and the reasons for it.
 import { sh, type Word } from '../../../core/text/shell-words.js';
-import { listCopies, type Backup } from '../case.js';
+import { listCopies, listDated, type Backup } from '../case.js';
+import { listLacking, nameKeys, readStoreKeys } from '../key-coverage.js';
 import { isQuorumUnknown, needsQuorumValue, SERVICES } from './admins.js';
 import { fetchBackup, rescueBackup, takeBackup } from './backups.js';
 import { compareClusters, fetchScript, guardMove, tryStoreKeys } from './comparison.js';
@@ -92,7 +93,9 @@ function retireOldCluster(plan: Plan): void {
     return plan.only('runbook', () => runGate(plan));
   }
   if (store) plan.only('by hand', () => tryStoreKeys(plan, store, NEW_CLUSTER));
-  plan.add(`Keep ${clusterId} and its backups, because without an HSM it cannot be compared.`);
+  plan.add(
+    `Keep ${clusterId} and its backups, because without an active HSM it cannot be compared.`,
+  );
 }
 
 /** @param earlier without it, the steps take a fresh backup */
@@ -152,10 +155,35 @@ function recoverFromLockout(plan: Plan, reason: string): void {
   replaceCluster(plan, () => variable('EARLIER_BACKUP'));
 }
 
+/** Names the KMS keys that a cluster without an active HSM cannot hand over. */
+function warnOfLaterKeys(plan: Plan, backup: string): void {
+  const keys = readStoreKeys(plan.given);
+  const listed = listDated(plan.given).find(({ BackupId }) => BackupId === backup);
+  const lacking = keys && listed ? listLacking(keys, listed.CreateTimestamp) : [];
+  if (lacking.length === 0) return;
+  plan.add(
+    `${backup} lacks ${nameKeys(lacking)}. The key store moves only if you give up those keys, ` +
+      'as the check before the move explains. Their ciphertexts then stay unreadable.',
+  );
+}
+
+function replaceDeadCluster(plan: Plan): void {
+  plan.add(
+    `Keep ${plan.clusterId} and its HSMs, which may hold keys that no backup has. Ask AWS's ` +
+      'support whether one can recover. If you cannot wait for that, go on with a new cluster.',
+  );
+  const backup = rescueBackup(plan);
+  warnOfLaterKeys(plan, backup);
+  replaceCluster(plan, () => backup);
+}
+
 function searchForBackup(plan: Plan): void {
   const [copy] = listCopies(plan.given);
   plan.add('Delete nothing. No HSM is active, and no usable backup was listed in this region.');
-  if (copy) return replaceCluster(plan, () => fetchBackup(plan, copy));
+  if (copy) {
+    warnOfLaterKeys(plan, copy.BackupId);
+    return replaceCluster(plan, () => fetchBackup(plan, copy));
+  }
   plan.add(
     "Look for a backup in each region, including this one. If there is none, ask AWS's support.",
     [plan.aws('cloudhsmv2 describe-backups', variable('OTHER_REGION'))],
@@ -164,5 +192,6 @@ function searchForBackup(plan: Plan): void {
 
 export function leaveDeadEnd(plan: Plan, { kind, message }: DeadEnd): void {
   if (kind === 'lockout') recoverFromLockout(plan, message);
+  else if (kind === 'dead-hsms') replaceDeadCluster(plan);
   else searchForBackup(plan);
 }

@@ -1,9 +1,9 @@
 // The CAs above a cluster's certificate. Only outputs other than describe-clusters have them.
 import type { X509Certificate } from 'node:crypto';
-import { KeyspanError } from '../../core/errors.js';
-import { parseCertificates, type Case } from './case.js';
+import { KeyspanError } from '../../../core/errors.js';
+import { parseCertificates, type Case } from '../case.js';
 import { buildChain } from './chain.js';
-import type { Fields } from './pages.js';
+import type { Fields } from '../pages.js';
 
 /** A signature shows whether a certificate belongs to the chain, so unread items count too. */
 const listEntries = ({ evidence }: Case, name: 'keyStores' | 'anchors'): Fields[] =>

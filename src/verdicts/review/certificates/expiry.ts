@@ -1,7 +1,7 @@
 // The review and the console's initialization page judge a certificate's lifetime alike.
 import type { X509Certificate } from 'node:crypto';
-import { formatName } from '../../core/x509.js';
-import { DAY_MS, findExpiry, formatDate, parseCertificates } from './case.js';
+import { formatName } from '../../../core/x509.js';
+import { DAY_MS, findExpiry, formatDate, parseCertificates } from '../case.js';
 
 const MARGIN_MS = 365 * DAY_MS;
 

@@ -4,16 +4,16 @@ import {
   CHAIN_REMEDIES,
   listChainFaults,
   type ChainRole,
-} from '../../core/cryptography/server-chain.js';
-import { readExtensions } from '../../core/x509.js';
+} from '../../../core/cryptography/server-chain.js';
+import { readExtensions } from '../../../core/x509.js';
 import { findAuthorities } from './authorities.js';
-import { parseCertificates, type Case } from './case.js';
+import { parseCertificates, type Case } from '../case.js';
 import { buildChain } from './chain.js';
-import { Unchecked } from './evidence.js';
+import { Unchecked } from '../evidence.js';
 import { expiresSoon } from './expiry.js';
-import { signAgain } from './remedies/certificates.js';
-import type { Plan } from './remedies/plan.js';
-import { guide, unlessHsms, type Issue, type ReviewRule } from './rule.js';
+import { signAgain } from '../remedies/certificates.js';
+import type { Plan } from '../remedies/plan.js';
+import { guide, unlessHsms, type Issue, type ReviewRule } from '../rule.js';
 
 /** Baselines match these, so they must not change. */
 const SUBJECTS: Readonly<Record<ChainRole, string>> = {

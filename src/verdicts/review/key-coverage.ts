@@ -1,0 +1,159 @@
+// Which KMS keys a backup can have. No output lists a backup's contents, so this goes by dates.
+import { lastPart } from '../../core/arn.js';
+import { FINDINGS_SHOWN_MAX } from '../../protocol/review-terms.js';
+import { count } from '../analysis/record-text.js';
+import { findCluster, traceAncestry } from './ancestry.js';
+import {
+  DAY_MS,
+  isElsewhere,
+  isReady,
+  listDated,
+  takenAt,
+  type Backup,
+  type Case,
+} from './case.js';
+import { findOwnStore } from './stores.js';
+import { findTrial, type TriedKey } from './tried-keys.js';
+
+export const WEEK_MS = 7 * DAY_MS;
+
+export interface StoreKeys {
+  /** oldest first */
+  readonly dated: readonly TriedKey[];
+  /** how many of the account's keys could not be described, and so may be in the store */
+  readonly undescribed: number;
+  /** why the dates cannot be compared, at least for some keys */
+  readonly gap: string | undefined;
+}
+
+const COLLECT_AGAIN = 'Collect the evidence again, with a new script from --commands';
+
+/**
+ * Leaves out keys whose material the cluster is known to lack, because no new backup helps them.
+ * @returns undefined if the cluster backs no key store
+ */
+export function readStoreKeys(given: Case): StoreKeys | undefined {
+  const store = findOwnStore(given);
+  if (!store) return undefined;
+  const trial = findTrial(given, store);
+  const keys = trial?.keys.filter(({ Result }) => Result !== 'missing') ?? [];
+  const described = keys.filter(({ Result }) => Result !== 'undescribed');
+  const dated = described
+    .filter(({ CreationDate }) => CreationDate !== undefined)
+    .sort((a, b) => (a.CreationDate ?? 0) - (b.CreationDate ?? 0));
+  const findGap = (): string | undefined => {
+    if (!trial || dated.length < described.length)
+      return `the evidence lacks their dates. ${COLLECT_AGAIN}`;
+    if (trial.listErrorCode) return `ListKeys has failed with ${trial.listErrorCode}`;
+    if (keys.length > 0 && described.length === 0) return 'DescribeKey has shown none of them';
+    return undefined;
+  };
+  const undescribed = keys.length - described.length;
+  if (!hasClockMovedBack(given, dated)) return { dated, undescribed, gap: findGap() };
+  return { dated: [], undescribed, gap: 'some dates are in the future, so a clock has moved back' };
+}
+
+function hasClockMovedBack({ evidence, atMs }: Case, keys: readonly TriedKey[]): boolean {
+  const isFuture = (ms = 0): boolean => ms > atMs + DAY_MS;
+  return (
+    keys.some(({ CreationDate }) => isFuture(CreationDate)) ||
+    evidence.listKnown('backups', () => true).some((backup) => isFuture(backup.CreateTimestamp))
+  );
+}
+
+const findOwner = (backup: Backup): string | undefined => backup.SourceCluster ?? backup.ClusterId;
+
+/** When the backup was taken from which a cluster was restored, if the evidence shows that. */
+export function findSourceTime(given: Case, cluster: string): number | undefined {
+  const id = findCluster(given, cluster)?.SourceBackupId;
+  return listDated(given, () => true).find(({ BackupId }) => BackupId === id)?.CreateTimestamp;
+}
+
+/** A usable backup, which has the store's keys from before `untilMs`. */
+export interface Coverage {
+  readonly backup: Backup;
+  readonly untilMs: number;
+}
+
+/**
+ * An ancestor may go on taking backups after the store has left it. So those count only until the
+ * earliest time at which the store can have left.
+ */
+function listFamilyLimits(given: Case): Map<string | undefined, number> {
+  const { ClusterId, CreateTimestamp } = given.cluster;
+  const limits = new Map<string | undefined, number>([[ClusterId, Infinity]]);
+  let child = ClusterId;
+  for (const ancestor of traceAncestry(given).ancestors) {
+    const restoredMs = child === ClusterId ? CreateTimestamp : undefined;
+    limits.set(ancestor, restoredMs ?? findSourceTime(given, child) ?? 0);
+    child = ancestor;
+  }
+  return limits;
+}
+
+/** The backup of the cluster or its ancestors that has the most keys. */
+export function findBestBackup(given: Case, place: 'here' | 'elsewhere'): Coverage | undefined {
+  const limits = listFamilyLimits(given);
+  const isIrrelevant = (unread: Readonly<Record<string, unknown>>): boolean =>
+    place === 'elsewhere' && unread['SourceCluster'] === undefined;
+  const [best] = listDated(given, isIrrelevant)
+    .filter((backup) => isReady(backup) && limits.has(findOwner(backup)))
+    .filter((backup) => isElsewhere(backup, given) === (place === 'elsewhere'))
+    .map((backup) => {
+      const limit = limits.get(findOwner(backup)) ?? 0;
+      const rank = Math.min(takenAt(backup), limit);
+      return { backup, untilMs: Math.min(backup.CreateTimestamp, limit), rank };
+    })
+    .sort((a, b) => b.rank - a.rank);
+  return best;
+}
+
+export const isOlderThan = ({ CreationDate = Infinity }: TriedKey, ms: number): boolean =>
+  CreationDate < ms;
+
+export const listLacking = ({ dated }: StoreKeys, untilMs: number): TriedKey[] =>
+  dated.filter((key) => !isOlderThan(key, untilMs));
+
+/** A store can have thousands of keys. */
+export function listKeyIds(keys: readonly TriedKey[]): string {
+  const ids = keys.slice(0, FINDINGS_SHOWN_MAX).map(({ KeyArn }) => lastPart(KeyArn));
+  const more = keys.length - ids.length;
+  return [...ids, ...(more > 0 ? [`and ${more} more`] : [])].join(', ');
+}
+
+export const nameKeys = (keys: readonly TriedKey[]): string =>
+  `${count(keys.length, 'KMS key')}: ${listKeyIds(keys)}`;
+
+/**
+ * A move copies the keys that the restored backup lacks, and no output says when. So a backup from
+ * the first week of the new cluster may lack such a key, although the key is older.
+ */
+function listPossiblyCopied(
+  given: Case,
+  keys: StoreKeys,
+  { backup, untilMs }: Coverage,
+): TriedKey[] {
+  const { ClusterId, SourceBackupId, CreateTimestamp: restoredMs = 0 } = given.cluster;
+  const isOwn = findOwner(backup) === ClusterId;
+  if (SourceBackupId === undefined || !isOwn || untilMs > restoredMs + WEEK_MS) return [];
+  const later = listLacking(keys, findSourceTime(given, ClusterId) ?? 0);
+  return later.filter((key) => isOlderThan(key, untilMs));
+}
+
+/** @returns sentences about the keys that a backup may lack, although no date shows that */
+export function* describeDoubts(given: Case, keys: StoreKeys, best: Coverage): Iterable<string> {
+  const copied = listPossiblyCopied(given, keys, best);
+  if (copied.length > 0) {
+    yield (
+      `${best.backup.BackupId} lacks any key that was copied into this cluster later. ` +
+      `That may be true of ${nameKeys(copied)}.`
+    );
+  }
+  if (keys.undescribed > 0 && !keys.gap) {
+    const others = `${count(keys.undescribed, 'KMS key')} of the account`;
+    yield `${best.backup.BackupId} was not compared with ${others} that could not be described.`;
+  }
+}
+
+export const describeGap = (backup: string, gap: string): string =>
+  `cannot tell which KMS keys ${backup} lacks, because ${gap}`;
