@@ -132,6 +132,16 @@ describe('an active cluster', MANY_STEPS, () => {
     await cluster.expectWorking();
   });
 
+  test("a copy that lacks the store's only key", async () => {
+    const cluster = await ReviewedCluster.start();
+    await cluster.shell(`aws cloudhsmv2 copy-backup-to-region --destination-region eu-west-1 \
+      --backup-id ${await cluster.backUp()}`);
+    await cluster.createStore();
+    await cluster.acceptAdviceExcept(['stale-remote-backup: key store']);
+    const { rules } = await cluster.repair(['stale-remote-backup: key store']);
+    expect(rules.filter(({ caveat }) => caveat)).toEqual([]);
+  });
+
   test('a restore of an old backup', async () => {
     const cluster = await ReviewedCluster.start({ hsms: 1 });
     const old = await cluster.backUp();

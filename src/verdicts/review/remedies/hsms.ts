@@ -77,7 +77,7 @@ export function checkQuota(plan: Plan, added: number): void {
   );
 }
 
-/** @throws DeadEnd if all HSMs have failed, because a DEGRADED cluster refuses CreateHsm */
+/** @throws DeadEnd if all HSMs have failed, because a new one has no source for its keys */
 export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
   if (isDead(plan.given.cluster)) throw new DeadEnd('dead-hsms');
   const { hsmsByZone } = plan.state;
