@@ -220,13 +220,12 @@ describe('the remedy for a lost key', () => {
 
 describe('a cluster whose HSMs are all dead', () => {
   const DEAD = {
-    [`${CLUSTER}.State`]: 'DEGRADED',
     [`${CLUSTER}.Hsms`]: hsms('a', 'b').map((hsm) => ({ ...hsm, State: 'DEGRADED' })),
     'backups.Backups.0.CreateTimestamp': daysAgo(1),
     ...Object.fromEntries(['users', 'values', 'anchors', 'enforcement'].map((name) => [name])),
     ...collected([key(30), key(0.5)]),
   };
-  const ITS_HSMS = ['hsm-degraded', 'hsm-degraded: hsm-0', 'hsm-degraded: hsm-1'];
+  const ITS_HSMS = ['hsm-degraded: hsm-0', 'hsm-degraded: hsm-1'];
 
   test.each<[string, Changes, string[], string[]]>([
     ['a connected store', {}, [], ['restore', 'move']],
@@ -237,6 +236,7 @@ describe('a cluster whose HSMs are all dead', () => {
       ['restore', 'move'],
     ],
     ['a baseline for its HSMs', {}, ITS_HSMS, ['restore', 'move']],
+    ['the state DEGRADED', { [`${CLUSTER}.State`]: 'DEGRADED' }, [], ['restore', 'move']],
     ['only a remote copy', { 'backups.Backups': [] }, [], ['restore', 'move']],
     ['no store', { 'stores.CustomKeyStores': [] }, [], ['restore']],
   ])('is replaced, with %s', async (_, changes, accepted, stages) => {
@@ -252,7 +252,7 @@ describe('a cluster whose HSMs are all dead', () => {
   });
 
   test('differs from one without HSMs, which gets new ones', async () => {
-    const empty = { [`${CLUSTER}.State`]: 'ACTIVE', [`${CLUSTER}.Hsms`]: [] };
+    const empty = { [`${CLUSTER}.Hsms`]: [] };
     const text = formatReview(await reviewWith({ ...DEAD, ...empty }));
     expect(text).toContain(`create-hsm --cluster-id ${ID}`);
     expect(text).not.toContain('key-store-runbook.sh');

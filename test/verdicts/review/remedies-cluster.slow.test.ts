@@ -128,7 +128,7 @@ describe('an active cluster', MANY_STEPS, () => {
     for (const { HsmId: id } of await cluster.account.active(cluster.id, 2)) {
       await cluster.hsms.ask('HsmStop', { id });
     }
-    await cluster.repair(['hsm-degraded', 'key-store-unfit: hsms']);
+    await cluster.repair(['key-store-unfit: hsms']);
     await cluster.expectWorking();
   });
 

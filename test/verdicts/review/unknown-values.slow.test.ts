@@ -2,10 +2,21 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatJunit, formatReview } from '../../../src/verdicts/review-report.js';
-import { review } from '../../support/review/saved-outputs.js';
-import { changeOutputs, setAt } from '../../support/review/whole-outputs.js';
+import { ID, review } from '../../support/review/saved-outputs.js';
+import {
+  changeOutputs as changeUntried,
+  setAt,
+  STORE,
+} from '../../support/review/whole-outputs.js';
 import { sampleSize } from '../../support/sample.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
+
+/** With a trial of the store's keys, every rule can be checked. */
+const changeOutputs = (changes: Record<string, unknown>): object =>
+  changeUntried({
+    collected: { CollectedTrials: [{ CustomKeyStoreId: STORE, CloudHsmClusterId: ID, Keys: [] }] },
+    ...changes,
+  });
 
 const KEYS = 'keys.data.matched_keys';
 const USERS = 'users.data.users';
@@ -121,7 +132,7 @@ test.each([
   expect(result).toMatchObject({ passed: false, findings: [], inDoubt: affected });
   const unchecked = result.rules.filter((rule) => rule.result === 'not checked');
   expect(unchecked.map(({ id }) => id)).toEqual(affected);
-  expect(formatReview(result)).toContain(`may hide a finding of ${affected.join(', ')}, so`);
+  expect(formatReview(result)).toContain(`may hide a finding (${affected.join(', ')})`);
   expect(formatJunit(result).match(/<failure message="an unknown/g)).toHaveLength(affected.length);
   expect(JSON.stringify(result)).not.toContain('hunter2');
 });
