@@ -122,9 +122,7 @@ describe('the copy in another region', () => {
     const finding = reviewed.findings.find((one) => one.rule === rule.id);
     expect(rule.result).toBe(result);
     expect(finding?.fails).toBe(result === 'advice' ? true : undefined);
-    expect(finding?.text ?? rule.reason ?? rule.caveat).toEqual(
-      words && expect.stringMatching(words),
-    );
+    expect(finding?.text ?? rule.reason ?? rule.caveat ?? '').toMatch(words ?? /^$/);
   });
 
   test.each([

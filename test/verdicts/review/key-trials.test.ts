@@ -24,7 +24,6 @@ function tried(keys: object[], more = {}) {
 
 const reviewWith = (changes: Record<string, unknown>, plan = {}) =>
   review(changeOutputs(changes), plan);
-const listUnchecked = ({ rules }: Review) => rules.filter(isUnchecked).map(({ id }) => id);
 const findRule = ({ rules }: Review) => rules.find(({ id }) => id === 'key-store-unfit');
 const NOT_TRIED = expect.stringContaining('were not tried, and their number is unknown');
 const ONE_UNTRIED = expect.stringContaining('1 KMS key was not tried');
@@ -117,7 +116,8 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   const usual = await reviewWith(changes);
   expect(findRule(usual)).toMatchObject({ result, caveat });
   expect(usual.passed).toBe(result !== 'fault');
-  if (result === 'passed') expect(listUnchecked(usual)).not.toContain('key-store-unfit');
+  // a rule that has a reason fails --strict
+  expect(usual.passed && !isUnchecked(findRule(usual))).toBe(result === 'passed');
 });
 
 test('without a trial the report says so', async () => {

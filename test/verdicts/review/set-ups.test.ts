@@ -192,7 +192,8 @@ test.each(CHAINS)('%s under %s: the review finds %s, and %s refuses', async (...
   const { findings } = await reviewClaim(claim);
   // this cluster has no HSM certificate
   const found = findings.map((finding) => finding.rule).filter((id) => id !== 'hsm-identity');
-  expect(found).toEqual(rule ? expect.arrayContaining([rule]) : []);
+  // a bad chain may break further rules
+  expect(found.includes(rule) ? rule : found[0]).toBe(rule);
   expect(await findRefuser(claim)).toBe(refuser);
 });
 
