@@ -47,7 +47,7 @@ DEFINITIONS='
     explode | map(if [.] | implode | test("[\\p{C}\\p{Zl}\\p{Zp}]") then "\\u{\(hex)}" else [.] | implode end) | join("") end;
 '
 
-for part in answers compare-{accepted,calls,users,key-store,differences,backups}; do
+for part in answers commands compare-{accepted,calls,users,key-store,differences,backups}; do
   source "$(dirname "${BASH_SOURCE[0]}")/runbook/$part.sh" || fail 'Copy the folder runbook beside this script.'
 done
 
@@ -91,6 +91,8 @@ done
 require_programs aws cloudhsm-cli jq timeout
 WORK=$(mktemp -d)
 trap 'rm -rf "$WORK"' EXIT
+# The two checks of one move share this folder with each other, and with the runbook.
+SHARED=${RUNBOOK_WORK:-$WORK}
 ANSWER=yes
 EXCEPTION=''
 COULD_ACCEPT=''

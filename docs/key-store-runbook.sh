@@ -39,6 +39,7 @@ fail() {
   printf '%s\n' "$@" >&2
   exit 2
 }
+trap 'exit 2' ERR
 if [[ $* == --help ]]; then echo "$USAGE" && exit; fi
 (($# > 0)) || fail "$USAGE"
 for stage; do
@@ -47,8 +48,8 @@ done
 [[ -n ${AWS_REGION:-} ]] || fail 'Export AWS_REGION, with the region of the cluster.'
 SCRIPTS=$(dirname "${BASH_SOURCE[0]}")
 [[ -f $SCRIPTS/compare-clusters.sh && -d $SCRIPTS/runbook ]] || fail "Copy compare-clusters.sh and the folder runbook into $SCRIPTS."
-for part in common input clusters hsm-cli copying key-store set-up restore move outage retire recover; do
-  source "$SCRIPTS/runbook/$part.sh"
+for part in commands answers common input clusters hsm-cli copying key-store set-up restore move outage retire recover; do
+  source "$SCRIPTS/runbook/$part.sh" || fail "Copy the folder runbook, with all its parts, into $SCRIPTS."
 done
 # Older versions of the AWS CLI ignore these two variables.
 aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"}; }
@@ -57,32 +58,35 @@ aws() { command aws "$@" --region "$AWS_REGION" ${AWS_ENDPOINT_URL:+--endpoint-u
 read_aws() { runbook_retry aws "$@"; }
 # find_result STATUS: classifies the request whose errors are in $WORK/errors
 find_result() { runbook_classify "$1" "$(< "$WORK/errors")"; }
-# step TEXT: says what the script is doing, for the message of a stop. A file carries it out of subshells.
-step() { echo "$1" > "$WORK/step"; }
+# step TEXT: says what the script is doing, as a move's progress and for the message of a stop. A file carries it out of subshells.
+step() {
+  if [[ $STAGE =~ ^(prepare|move)$ ]] && ! grep -qsxF "$1" "$WORK/step"; then date -u "+%T UTC: $1."; fi
+  echo "$1" > "$WORK/step"
+}
 # note_result KIND TEXT: adds a line to what the stage prepare lists as "proved" or "untested"
 note_result() { echo "  - $2" >> "$WORK/$1"; }
 
-# The folder's ids and keys mean nothing in another account.
+# The folder's ids and keys mean nothing in another account. Until a stage finds a resource, the credentials may be the wrong ones.
+bind_folder() { [[ -f account-id ]] || remember account-id "$CALLER_ACCOUNT" || exit 2; }
 announce_stage() {
-  local identity account caller first=${CLUSTER:-} second=${NEW_CLUSTER:-}
+  local identity caller first=${CLUSTER:-} second=${NEW_CLUSTER:-}
   step 'asking for the account'
   identity=$(runbook_retry query '[Account, Arn]' sts get-caller-identity)
-  read -r account caller <<< "$identity"
+  read -r CALLER_ACCOUNT caller <<< "$identity"
   recall first cluster-id
   recall second "replacement-of-$first"
-  echo "Account $account, as $caller, in $AWS_REGION, at ${AWS_ENDPOINT_URL:-the endpoint of the AWS CLI}."
+  echo "Account $CALLER_ACCOUNT, as $caller, in $AWS_REGION, at ${AWS_ENDPOINT_URL:-the endpoint of the AWS CLI}."
   echo "Cluster: ${first:-none yet}.${second:+ New cluster: $second.}"
-  [[ -f account-id ]] || remember account-id "$account"
-  [[ $(< account-id) == "$account" ]] || fail "This folder belongs to the account $(< account-id). Use its credentials, or another folder."
+  [[ ! -f account-id || $(< account-id) == "$CALLER_ACCOUNT" ]] ||
+    fail "This folder belongs to the account $(< account-id). The file account-id says so. Use that account's credentials, or another folder."
 }
 report_step() { echo "The stage $STAGE has stopped while $(< "$WORK/step")."; }
-# Prints the variables that the operator has set, apart from secrets, as the start of a command.
-format_variables() {
-  local variable
-  for variable in AWS_PROFILE AWS_REGION CLUSTER NEW_CLUSTER DELETE_CLUSTER STORE BACKUP SUBNETS ADMINS STORE_NAME KEYS REFERENCES \
-    ACCEPT GIVE_UP_KEYS CLUSTER_CA AWS_ROOT MANUFACTURER_ROOT VERIFY_HSM ALLOW_SHORT_CERTIFICATE ALLOW_LONG_CHAIN; do
-    if [[ -n ${!variable:-} ]]; then printf '%s=%q ' "$variable" "${!variable}"; fi
-  done
+# print_repetition [NAME=VALUE…]: the command that goes on from the present stage
+print_repetition() {
+  print_command "${REMAINING_STAGES[*]}" "$@"
+  [[ -s $WORK/keys-to-give-up ]] || return 0
+  echo 'Or give up every KMS key whose material is missing, and go on with the others:'
+  print_command "${REMAINING_STAGES[*]}" "$@" "GIVE_UP_KEYS=${GIVE_UP_KEYS:+$GIVE_UP_KEYS }$(paste -sd ' ' "$WORK/keys-to-give-up")"
 }
 print_next_command() {
   if [[ -e $WORK/next ]]; then cat "$WORK/next" && return 0; fi
@@ -91,7 +95,7 @@ print_next_command() {
     echo "  ${PROFILE}aws kms connect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
   fi
   echo 'Remove any cause that is named above, and repeat the stage:'
-  echo "  ${GIVEN_VARIABLES}bash $(printf %q "$0") ${REMAINING_STAGES[*]}"
+  print_repetition
 }
 finish() {
   local status=$?
@@ -114,7 +118,6 @@ finish() {
 }
 
 check_variables
-GIVEN_VARIABLES=$(format_variables)
 strip_file_schemes
 # The stage ca can run on a machine that has nothing but openssl.
 if [[ $* == ca ]]; then require_programs openssl; else require_programs aws cloudhsm-cli configure-cli jq openssl; fi
@@ -127,7 +130,6 @@ OUTAGE=''
 exec {OWN_OUTPUT}>&1 {OWN_ERRORS}>&2
 trap finish EXIT
 trap 'trap "" "${SIGNALS[@]}"; exit 2' "${SIGNALS[@]}"
-trap 'exit 2' ERR
 for STAGE; do
   say "$STAGE"
   if [[ $STAGE != ca ]]; then announce_stage; fi

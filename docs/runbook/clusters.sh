@@ -6,7 +6,10 @@ on() {
   "${@:2}"
 }
 # read_cluster: describes the cluster for `field`. The description is null if AWS does not list the cluster.
-read_cluster() { read_aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER"; }
+read_cluster() {
+  read_aws cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER" --output json --query 'Clusters[0]' > "$WORK/$CLUSTER" || return $?
+  [[ $(< "$WORK/$CLUSTER") == null ]] || bind_folder
+}
 field() { jq -r "$1" "$WORK/$CLUSTER"; }
 count_hsms() { field '.Hsms // [] | length'; }
 count_active_hsms() { field '[.Hsms[]? | select(.State == "ACTIVE")] | length'; }
@@ -58,6 +61,11 @@ print_hsm_command() {
   local zone
   zone=$(field '(.SubnetMapping | keys) - [.Hsms[]? | select(.State == "ACTIVE").AvailabilityZone] + (.SubnetMapping | keys) | .[0]')
   echo "${PROFILE}aws cloudhsmv2 create-hsm --region $AWS_REGION --cluster-id $CLUSTER --availability-zone $zone"
+}
+# A new HSM gets its keys from the others, so it is no remedy if they are all out of service.
+advise_hsm() {
+  if (($(count_hsms) > 0 && $(count_active_hsms) == 0)); then echo "Its HSMs are all out of service. Wait for them, or ask AWS's support." && return 0; fi
+  printf '%s\n' 'Add an HSM:' "  $(print_hsm_command)"
 }
 # ensure_zones COUNT: adds HSMs until that many zones have an active one
 ensure_zones() {

@@ -47,7 +47,7 @@ print_backups() {
   done < "$WORK/backups"
   read -r backup _ < "$WORK/backups"
   echo "To copy it from one of them, run this, which starts a temporary cluster with one HSM. Then repeat the move."
-  echo "  ${PROFILE}CLUSTER=$NEW NEW_CLUSTER=$NEW STORE=$STORE BACKUP=$backup bash $(printf %q "$(dirname "$0")/key-store-runbook.sh") recover"
+  print_command recover CLUSTER="$NEW" NEW_CLUSTER="$NEW" STORE="$STORE" BACKUP="$backup"
 }
 
 # Whether the store's present cluster is known to be no source for the material in $WORK/lost-keys
@@ -60,7 +60,7 @@ advise_on_lost_keys() {
   print_backups
   if is_lost_there; then
     echo "If no HSM or backup has the material of one of these KMS keys, name the key in GIVE_UP_KEYS. Its ciphertexts stay unreadable."
-    sed 's/^/  /' "$WORK/lost-keys"
+    tee "$SHARED/keys-to-give-up" < "$WORK/lost-keys" | sed 's/^/  /'
     if grep -qs ' DEGRADED$' "$WORK/$STORE_CLUSTER.hsms"; then
       echo "$STORE_CLUSTER has degraded HSMs, which may have the material and may come back. Wait for them if you can, or ask AWS's support."
     fi

@@ -50,7 +50,8 @@ list_differences() {
 print_differences() {
   list_differences > "$WORK/differences"
   [[ -s $WORK/differences ]] || echo 'Nothing that was compared.' > "$WORK/differences"
+  if cmp -s "$WORK/differences" "$SHARED/printed-differences"; then return 0; fi
   printf '\n%s\n' "What differs between the old cluster, ${OLD:-$STORE_CLUSTER}, and the new one, $NEW:"
-  cat "$WORK/differences"
+  tee "$SHARED/printed-differences" < "$WORK/differences"
   echo 'Passwords, second factors and approval keys are not compared. The new cluster has those of its backup.'
 }

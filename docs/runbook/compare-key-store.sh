@@ -26,11 +26,10 @@ describe_kms_key() {
   fi
 }
 # Writes $WORK/kms-keys, with a line of "ARN STATE" for each key that is or could be in the store.
-# A key never changes its store, so the two checks of one move share their descriptions in the file DESCRIBED_KEYS.
+# A key never changes its store, so the two checks of one move share their descriptions.
 list_kms_keys() {
-  local arn state described=$WORK/described-keys
+  local arn state described=$SHARED/described-keys
   local -A states=()
-  if [[ $QUESTION == move ]]; then described=${DESCRIBED_KEYS:-$described}; fi
   touch "$described"
   while read -r arn state; do states[$arn]=$state; done < "$described"
   call_aws kms list-keys

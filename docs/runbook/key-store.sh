@@ -4,7 +4,7 @@
 find_store() {
   read_aws kms describe-custom-key-stores --output json > "$WORK/stores" || exit 2
   jq --arg field "$1" --arg value "$2" '.CustomKeyStores[] | select(.[$field] == $value)' "$WORK/stores" > "$WORK/store" || exit 2
-  [[ -s $WORK/store ]]
+  [[ -s $WORK/store ]] && bind_folder
 }
 store_field() { jq -r "$1" "$WORK/store"; }
 store_state() { store_field .ConnectionState; }
@@ -21,7 +21,7 @@ read_store() {
 may_be_disconnected() { [[ -e $WORK/sent-disconnect || -e $WORK/disconnected ]]; }
 # await_store [RESULT]: waits until the store is neither connecting nor disconnecting, and meets the jq condition RESULT
 await_store() {
-  local deadline=$((SECONDS + WAIT_TIMEOUT)) changing=$SECONDS
+  local deadline=$((SECONDS + WAIT_TIMEOUT)) changing=$SECONDS reported=$SECONDS
   while true; do
     read_store
     if [[ $(store_state) == *ING ]]; then
@@ -31,6 +31,7 @@ await_store() {
     fi
     ((SECONDS < deadline && SECONDS < changing + STALE_TIME)) ||
       fail "Gave up waiting for $STORE, which KMS still lists as $(store_state) on $(store_field .CloudHsmClusterId)."
+    if ((SECONDS >= reported + 60)); then reported=$SECONDS && date -u "+%T UTC: $STORE is still $(store_state)."; fi
     sleep "$POLL"
   done
 }

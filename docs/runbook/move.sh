@@ -3,7 +3,7 @@
 require_hsm() {
   (($(count_active_hsms) == 0)) || return 0
   if is_gone; then fail "$CLUSTER is deleted, or is not in $AWS_REGION. Correct NEW_CLUSTER, or run the stage restore."; fi
-  fail "$CLUSTER has no active HSM. Add one:" "  $(print_hsm_command)"
+  fail "$CLUSTER has no active HSM. $(advise_hsm)"
 }
 need_both_clusters() {
   need CLUSTER "the old cluster's id"
@@ -61,7 +61,7 @@ ask_ec2() {
 }
 describe_network() { ask_ec2 "$@" || { note_unchecked "the ${1/-/ } of $CLUSTER, which EC2 does not show you" && return 1; }; }
 check_zones() {
-  (($(list_active_zones | wc -l) > 1)) || add_obstacle 'It lacks active HSMs in two zones. Add an HSM:' "  $(print_hsm_command)"
+  (($(list_active_zones | wc -l) > 1)) || add_obstacle "It lacks active HSMs in two zones. $(advise_hsm)"
   note_passed "$CLUSTER has active HSMs in two zones"
 }
 check_subnets() {
@@ -117,7 +117,7 @@ check_way_back() {
 # The second check runs during the outage, so it describes only the KMS keys that the first has not seen.
 check_move() {
   step "checking whether $NEW_CLUSTER has every KMS key"
-  DESCRIBED_KEYS=$WORK/described-keys compare --before-move "$NEW_CLUSTER" "$STORE" ${ANSWERING_CLUSTER:+"$CLUSTER" "$SOURCE_ADMIN"}
+  RUNBOOK_WORK=$WORK compare --before-move "$NEW_CLUSTER" "$STORE" ${ANSWERING_CLUSTER:+"$CLUSTER" "$SOURCE_ADMIN"}
 }
 # Everything that a move does before its outage
 prepare_move() {
@@ -194,6 +194,7 @@ summarize_preparation() {
   printf '%s\n' '' "$STORE is unchanged. For this account, the stage has proved:" "$(< "$WORK/proved")" 'Not proved:' "$(< "$WORK/untested")"
   printf '%s\n' 'Have at hand for the stage move:' \
     '  - a terminal that stays open, such as tmux, and time for two connections of up to 20 minutes' \
+    '  - if Terraform manages the store, ignore_changes = [cloud_hsm_cluster_id] in its lifecycle block' \
     "  - the password of an admin of $NEW_CLUSTER, $approvals" \
     "  - for the way back, active HSMs in two zones of $CLUSTER, and the password of an admin, $old_approvals"
   explain_calling_off "$NEW_CLUSTER"
@@ -216,6 +217,7 @@ stage_move() {
   on "$NEW_CLUSTER" connect_store
   OUTAGE=''
   rm -f "disconnected-$STORE"
+  echo "Warning: if Terraform manages $STORE, give it ignore_changes = [cloud_hsm_cluster_id], or the next apply schedules the deletion of its keys."
   check_keys
   if [[ -s $WORK/failed-copies ]]; then echo "$NEW_CLUSTER lacks these, which could not be copied:" && sed 's/^/  /' "$WORK/failed-copies"; fi
   echo "Now run the stage gate. Point your other clients to $NEW_CLUSTER only when you know that it has their keys."

@@ -42,11 +42,9 @@ reconnect_store() {
   fi
 }
 is_connected() { [[ $(store_state) == CONNECTED ]] && ! may_be_disconnected; }
-# print_command FROM TO STAGE
-print_command() { echo "  ${PROFILE}CLUSTER=$1 NEW_CLUSTER=$2 ${STORE:+STORE=$STORE }AWS_REGION=$AWS_REGION bash $(printf %q "$0") $3"; }
-# print_swapped_command NEW STAGE: for the way from that cluster back to the old one
+# print_swapped_command NEW STAGE [NAME=VALUE…]: for the way from that cluster back to the old one
 print_swapped_command() {
-  print_command "$1" "$OLD_CLUSTER" "$2"
+  print_command "$2" CLUSTER="$1" NEW_CLUSTER="$OLD_CLUSTER" STORE="${STORE:-}" DELETE_CLUSTER= "${@:3}"
   [[ -z ${!NEW_PASSWORD_OF_*} ]] || echo 'For that command, swap the value of each NEW_PASSWORD_OF_NAME with that of PASSWORD_OF_NAME.'
 }
 end_outage() {
@@ -65,7 +63,7 @@ end_outage() {
   fi
   echo "The script has stopped again, while $(< "$WORK/step")."
   echo "$STORE was not seen connected, so assume that none of its keys works. Remove the cause, and run:"
-  print_command "$OLD_CLUSTER" "${NEW_CLUSTER:-}" move
+  print_repetition CLUSTER="$OLD_CLUSTER" NEW_CLUSTER="${NEW_CLUSTER:-}" STORE="$STORE"
   echo "To use $OLD_CLUSTER instead, which needs active HSMs and the password of one of its admins, run:"
   print_swapped_command "${NEW_CLUSTER:-}" move
 }

@@ -8,12 +8,26 @@ is_wanted() {
   found=$(describe_kms_key "${BASH_REMATCH[1]}" < /dev/null) || exit 2
   [[ $(jq -r .CustomKeyStoreId <<< "$found") == "$STORE" ]]
 }
+# note_lack LINE…: for the message of the stop. Repeating the stage would not help, and retire refuses while a key does not work.
+note_lack() {
+  printf '%s\n' "$@" "Try another BACKUP. $CLONE is still being billed. To delete it, run these commands, the second when its HSM is gone:" \
+    "  ${PROFILE}aws cloudhsmv2 delete-hsm --region $AWS_REGION --cluster-id $CLONE --hsm-id $(on "$CLONE" field '.Hsms[0].HsmId')" \
+    "  ${PROFILE}aws cloudhsmv2 delete-cluster --region $AWS_REGION --cluster-id $CLONE" > "$WORK/next"
+}
+# Prints the KMS keys of the store whose material is in neither cluster, unless the operator has given them up or accepted them.
+list_unrecovered_keys() {
+  local arn
+  for arn in $(runbook_retry query 'Keys[].KeyArn' kms list-keys); do
+    if grep -qF "\"$arn\"" "$WORK"/{source,target}-keys || is_excused "$arn"; then continue; fi
+    [[ -z $(find_key_state "$arn") ]] || echo "  $arn"
+  done
+}
 copy_lost_keys() {
   local reference label
   step "copying keys to $TARGET"
   find_missing_keys
   for reference in ${REFERENCES:-}; do
-    grep -q "^$reference " "$WORK/source-keys" || fail "$BACKUP has no key $reference."
+    grep -q "^$reference " "$WORK/source-keys" || { note_lack "$BACKUP has no key $reference." && exit 2; }
   done
   while read -r reference label; do
     if is_wanted "$reference" "$label"; then
@@ -33,6 +47,10 @@ find_recovered_store() {
   fi
   [[ ${STORE:-} == "$(store_field .CustomKeyStoreId)" ]] || fail "$STORE does not use $CLUSTER."
 }
+advise_move() {
+  echo 'Now repeat the stage move:'
+  print_command move CLUSTER="$(store_field .CloudHsmClusterId)" NEW_CLUSTER="$CLUSTER" BACKUP=
+}
 stage_recover() {
   need CLUSTER 'the id of the cluster that has lost keys'
   need BACKUP 'the id of a backup from a time when the keys existed'
@@ -46,7 +64,7 @@ stage_recover() {
   restore_like_cluster "recovers $CLUSTER"
   CLONE=$RESTORED SOURCE=$RESTORED
   echo "$CLONE is temporary, and is billed until you delete it. When your keys work again, run:"
-  echo "  ${PROFILE}CLUSTER=$CLONE NEW_CLUSTER=$CLUSTER bash $0 retire"
+  print_command retire CLUSTER="$CLONE" NEW_CLUSTER="$CLUSTER" DELETE_CLUSTER=
   start_restored 1
   require_clone "$CLONE"
   on "$CLONE" reach_keys
@@ -55,5 +73,8 @@ stage_recover() {
   copy_lost_keys
   [[ -n ${STORE:-} ]] || return 0
   step "trying the keys of $STORE"
-  if has_store; then compare --try "$CLUSTER" "$STORE"; else echo 'Now repeat the stage move.'; fi
+  list_unrecovered_keys > "$WORK/unrecovered"
+  [[ ! -s $WORK/unrecovered ]] || note_lack "$BACKUP lacks the material of these KMS keys, so they are not recovered:" "$(< "$WORK/unrecovered")"
+  if has_store; then compare --try "$CLUSTER" "$STORE"; else advise_move; fi
+  [[ ! -s $WORK/unrecovered ]] || exit 1
 }

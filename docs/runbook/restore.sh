@@ -82,20 +82,20 @@ announce_hsms() {
 explain_calling_off() {
   (($(count_active_hsms) > 0)) || return 0
   echo "The HSMs of $1 are billed by the hour. To call off the replacement, and delete that cluster, run:"
-  print_swapped_command "$1" retire
+  print_swapped_command "$1" retire ACCEPT=
   echo 'If it objects to users or keys that you have deleted since the backup, do not copy them, but name them in ACCEPT.'
 }
 compare_sizes() {
-  local old new
-  old=$(< "size-of-$CLUSTER")
+  local old='' new
+  recall old "size-of-$CLUSTER"
   new=$(on "$RESTORED" count_hsms)
-  ((new >= old)) || echo "$RESTORED has fewer HSMs than $CLUSTER had: $new instead of $old. Add the others with create-hsm when you have room."
+  ((new >= ${old:-0})) || echo "$RESTORED has fewer HSMs than $CLUSTER had: $new instead of $old. Add the others with create-hsm when you have room."
 }
 stage_restore() {
   need CLUSTER "the old cluster's id"
   OLD_CLUSTER=$CLUSTER
   read_cluster
-  [[ -f size-of-$CLUSTER ]] || remember "size-of-$CLUSTER" "$(count_hsms)"
+  [[ -f size-of-$CLUSTER ]] || is_gone || remember "size-of-$CLUSTER" "$(count_hsms)"
   announce_hsms
   restore_like_cluster "replaces $CLUSTER"
   start_restored 2

@@ -1,7 +1,7 @@
 // What the runbook refuses before it sends a request about a resource. Its tools are stand-ins
 // that note a call.
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -26,7 +26,7 @@ function runBash(
   const PATH = `${tools}:${process.env['PATH']}`;
   const env = { PATH, AWS_REGION: 'us-east-1', CLUSTER_CA: anchor, ...variables };
   const { status, stderr } = spawnSync('bash', words, { cwd, env, encoding: 'utf8' });
-  return { status, stderr, files: readdirSync(cwd).filter((name) => name !== 'account-id') };
+  return { status, stderr, files: readdirSync(cwd) };
 }
 
 const runStages = (stages: string, variables: NodeJS.ProcessEnv) =>
@@ -103,15 +103,14 @@ test.each([
   expect(runBash(words, {})).toEqual({ status, stderr, files: [] });
 });
 
-test('a folder belongs to one account, and the printed command keeps the profile', () => {
-  const cwd = temporaryDirectory();
-  const words = [packageFile('docs/key-store-runbook.sh'), 'restore'];
-  const first = runBash(words, { CLUSTER, AWS_PROFILE: 'my staging' }, cwd);
-  expect(first.stderr).toContain('  AWS_PROFILE=my\\ staging AWS_REGION=');
-  rmSync(join(cwd, 'aws-was-called'));
-  const stderr = expect.stringContaining('This folder belongs to the account 111122223333.');
-  const other = runBash(words, { CLUSTER, ACCOUNT: '444455556666' }, cwd);
-  expect(other).toEqual({ status: 2, stderr, files: [] });
+test.each(['answers', 'common', 'recover'])('a missing part %s is an error, not a no', (part) => {
+  const copy = temporaryDirectory();
+  for (const name of ['key-store-runbook.sh', 'compare-clusters.sh', 'runbook'])
+    cpSync(packageFile(`docs/${name}`), join(copy, name), { recursive: true });
+  rmSync(join(copy, `runbook/${part}.sh`));
+  const stderr = expect.stringContaining(`runbook/${part}.sh`);
+  const outcome = runBash([join(copy, 'key-store-runbook.sh'), 'gate'], {});
+  expect(outcome).toEqual({ status: 2, stderr, files: [] });
 });
 
 test.each(['key-store-runbook.sh', 'compare-clusters.sh'])('%s asks for its folder', (name) => {

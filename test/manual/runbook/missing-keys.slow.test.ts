@@ -13,11 +13,13 @@ test('during the outage, a move describes only the keys that are new', MANY_STEP
   const rehearsal = await RunbookRehearsal.start();
   await rehearsal.prepareMove();
   await rehearsal.run('key create');
-  const { code, requests } = await rehearsal.runStages('move', {}, async (sent) => {
+  const { code, output, requests } = await rehearsal.runStages('move', {}, async (sent) => {
     if (sent.at(-1) === DISCONNECT) await rehearsal.run('key create --key-store shop --alias late');
   });
   const shown = requests.filter((action) => [DISCONNECT, 'describe-key'].includes(action));
   expect([code, ...shown]).toEqual([0, 'describe-key', 'describe-key', DISCONNECT, 'describe-key']);
+  expect(output.match(/^What differs/gm)).toHaveLength(1);
+  expect(output).toMatch(/ UTC: disconnecting [^]* UTC: updating [^]*^Warning: if Terraform/m);
   await rehearsal.run('call GenerateDataKey {"KeyId":"alias/late","KeySpec":"AES_256"}');
 });
 
@@ -30,6 +32,8 @@ test('after a disaster, only GIVE_UP_KEYS lets the other keys move', MANY_STEPS,
 
   const half = await rehearsal.runStages('move', { GIVE_UP_KEYS: first, ACCEPT: second });
   expect(half).toMatchObject(saying(1, 'name the key in GIVE_UP_KEYS'));
+  expect(half.output).toMatch(new RegExp(`^  GIVE_UP_KEYS=${first}\\\\ arn:\\S+/${second} `, 'm'));
+  expect(half.output).not.toContain('create-hsm');
   const GIVE_UP_KEYS = `${first} arn:aws:kms:us-east-1:123456789012:key/${second}`;
   const mistyped = await rehearsal.runStages('move', { GIVE_UP_KEYS: `${GIVE_UP_KEYS} none` });
   expect(mistyped).toMatchObject(saying(2, 'GIVE_UP_KEYS has none'));
