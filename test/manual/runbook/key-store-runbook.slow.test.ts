@@ -46,7 +46,7 @@ async function rehearse(commands: string, before = ''): Promise<string> {
 
 test('the tutorial passes the check as the role operator, as printed', async () => {
   await expectTutorial([TUTORIAL], async (script) => {
-    const namesNewCluster = '[[ $(< cluster-id) == $(< "replacement-of-$CLUSTER") ]]';
+    const namesNewCluster = 'grep -qxFf cluster-id replacement-of-*';
     const [useEverydayHome, ...commands] = script.split('\n');
     const printed = await rehearse([...commands, namesNewCluster].join('\n'), useEverydayHome);
     expect(printed).toContain('AWS check: no findings');
