@@ -81,12 +81,12 @@ announce_stage() {
     fail "This folder belongs to the account $(< account-id). The file account-id says so. Use that account's credentials, or another folder."
 }
 report_step() { echo "The stage $STAGE has stopped while $(< "$WORK/step")."; }
-# print_repetition [NAME=VALUE…]: the command that goes on from the present stage
+# print_repetition STAGES [NAME=VALUE…]: like print_command, and also offers to give up the keys that a comparison has found lost
 print_repetition() {
-  print_command "${REMAINING_STAGES[*]}" "$@"
+  print_command "$@"
   [[ -s $WORK/keys-to-give-up ]] || return 0
   echo 'Or give up every KMS key whose material is missing, and go on with the others:'
-  print_command "${REMAINING_STAGES[*]}" "$@" "GIVE_UP_KEYS=${GIVE_UP_KEYS:+$GIVE_UP_KEYS }$(paste -sd ' ' "$WORK/keys-to-give-up")"
+  print_command "$@" "GIVE_UP_KEYS=${GIVE_UP_KEYS:+$GIVE_UP_KEYS }$(paste -sd ' ' "$WORK/keys-to-give-up")"
 }
 print_next_command() {
   if [[ -e $WORK/next ]]; then cat "$WORK/next" && return 0; fi
@@ -95,7 +95,7 @@ print_next_command() {
     echo "  ${PROFILE}aws kms connect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
   fi
   echo 'Remove any cause that is named above, and repeat the stage:'
-  print_repetition
+  print_repetition "${REMAINING_STAGES[*]}"
 }
 finish() {
   local status=$?

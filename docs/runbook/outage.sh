@@ -63,7 +63,7 @@ end_outage() {
   fi
   echo "The script has stopped again, while $(< "$WORK/step")."
   echo "$STORE was not seen connected, so assume that none of its keys works. Remove the cause, and run:"
-  print_repetition CLUSTER="$OLD_CLUSTER" NEW_CLUSTER="${NEW_CLUSTER:-}" STORE="$STORE"
+  print_repetition "${REMAINING_STAGES[*]}" CLUSTER="$OLD_CLUSTER" NEW_CLUSTER="${NEW_CLUSTER:-}" STORE="$STORE"
   echo "To use $OLD_CLUSTER instead, which needs active HSMs and the password of one of its admins, run:"
   print_swapped_command "${NEW_CLUSTER:-}" move
 }
