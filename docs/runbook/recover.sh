@@ -47,10 +47,7 @@ find_recovered_store() {
   fi
   [[ ${STORE:-} == "$(store_field .CustomKeyStoreId)" ]] || fail "$STORE does not use $CLUSTER."
 }
-advise_move() {
-  echo 'Now repeat the stage move:'
-  print_command move CLUSTER="$(store_field .CloudHsmClusterId)" NEW_CLUSTER="$CLUSTER" BACKUP=
-}
+print_move_command() { print_command move CLUSTER="$(store_field .CloudHsmClusterId)" NEW_CLUSTER="$CLUSTER" BACKUP=; }
 stage_recover() {
   need CLUSTER 'the id of the cluster that has lost keys'
   need BACKUP 'the id of a backup from a time when the keys existed'
@@ -75,6 +72,6 @@ stage_recover() {
   step "trying the keys of $STORE"
   list_unrecovered_keys > "$WORK/unrecovered"
   [[ ! -s $WORK/unrecovered ]] || note_lack "$BACKUP lacks the material of these KMS keys, so they are not recovered:" "$(< "$WORK/unrecovered")"
-  if has_store; then compare --try "$CLUSTER" "$STORE"; else advise_move; fi
+  if has_store; then compare --try "$CLUSTER" "$STORE"; else printf '%s\n' 'Now repeat the stage move:' "$(print_move_command)"; fi
   [[ ! -s $WORK/unrecovered ]] || exit 1
 }

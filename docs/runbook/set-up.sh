@@ -58,8 +58,8 @@ print_signing_command() {
 }
 # check_lifetime FILE DESCRIPTION ADVICE…: OpenSSL's default is 30 days. The hour allows for the time since it was signed.
 check_lifetime() {
-  [[ ${ALLOW_SHORT_CERTIFICATE:-} == yes ]] || openssl x509 -in "$1" -checkend $((90 * 86400 - 3600)) > /dev/null ||
-    fail "$2 expires within 90 days, and a cluster's certificate cannot be renewed." "${@:3}" \
+  [[ ${ALLOW_SHORT_CERTIFICATE:-} == yes ]] || openssl x509 -in "$1" -checkend $((365 * 86400 - 3600)) > /dev/null ||
+    fail "$2 expires within a year, and a cluster's certificate cannot be renewed." "${@:3}" \
       'To initialize the cluster anyway, set ALLOW_SHORT_CERTIFICATE=yes.'
 }
 # Goes down from the root, so that the first certificate to fail is the one at fault.
@@ -164,7 +164,6 @@ use_cluster() {
 }
 stage_admins() {
   local name service value
-  ADMINS=${ADMINS:-}
   need ADMINS 'the names of at least two admins besides admin, separated by spaces'
   # With a spare approver, one lost key does not block every change for ever.
   (($(tr -s ' ' '\n' <<< "admin $ADMINS" | sort -u | wc -l) >= 3)) || fail 'ADMINS must name two different admins besides admin.'
@@ -190,7 +189,9 @@ stage_admins() {
   for service in quorum user cluster; do
     value=$(quorum_value "$service")
     [[ $value =~ ^[2-8]$ ]] || administer quorum "quorum token-sign set-quorum-value --service $service --value 2"
+    (($(quorum_value "$service") <= $(quorum_value quorum))) || fail "Raise the value of the service quorum to that of $service, or it can be bypassed."
   done
+  (($(list_users 'any(.quorum[]?; .status == "enabled")' | wc -l) > $(quorum_value quorum))) || fail 'No approver is spare. Name one more in ADMINS.'
   echo "Changes to the users of $CLUSTER now need approval. Give each admin their NAME.key, and remove it from this folder."
 }
 stage_store() {

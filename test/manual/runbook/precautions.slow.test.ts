@@ -25,7 +25,7 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
       ['secret.crt', /has a private key/],
       ['weak.crt', /weak is not valid/],
       ['old.crt', /old is signed with SHA-1/],
-      ['short.crt', /short expires within 90 days/],
+      ['short.crt', /short expires within a year/],
     ] as const) {
       const { code, output, requests } = await rehearsal.runStages('cluster', { CLUSTER_CA });
       expect([code, output]).toEqual([2, expect.stringMatching(text)]);
@@ -55,14 +55,14 @@ test('a cluster is not initialized with unfit certificates by accident', MANY_ST
     expect(await rehearsal.runStages('cluster')).toMatchObject(saying(2, 'suit a TLS server'));
   });
 
-  await step('a certificate must last for 90 days', async () => {
+  await step('a certificate must last for a year', async () => {
     const error = 'CloudHsmInvalidRequestException';
     await rehearsal.keyspan.fault({ action: 'cloudhsm:InitializeCluster', error, times: 2 });
     for (const [days, ALLOW_SHORT_CERTIFICATE, text] of [
-      ['89', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
-      ['89', '', 'set ALLOW_SHORT_CERTIFICATE=yes'],
-      ['89', 'yes', error],
-      ['90', 'no', error],
+      ['364', 'no', 'set ALLOW_SHORT_CERTIFICATE=yes'],
+      ['364', '', 'set ALLOW_SHORT_CERTIFICATE=yes'],
+      ['364', 'yes', error],
+      ['365', 'no', error],
     ] as const) {
       await rehearsal.shell(signing.replace('3652', days));
       const outcome = await rehearsal.runStages('cluster', { ALLOW_SHORT_CERTIFICATE });

@@ -155,8 +155,7 @@ const CHAINS: Row[] = [
   // lifetimes
   ...withLifetime('expired', EXPIRY, 'the runbook'),
   ...withLifetime('30d', EXPIRY, 'the runbook'),
-  // The two differ here: the runbook asks for 90 days, and the review for a year.
-  ...withLifetime('200d', EXPIRY, 'nobody'),
+  ...withLifetime('200d', EXPIRY, 'the runbook'),
   ...withLifetime('400d', undefined, 'nobody'),
   // order, and missing or foreign parts
   ['cluster', 'root middle issuing', CLAIM, 'the runbook'],
@@ -241,9 +240,8 @@ test.each<[string, string, string[], string[] | 'refuses']>([
   ['2 2 1', 'carol dave', ['no-quorum: cluster'], ['cluster']],
   ['1 2 2', 'carol dave', ['quorum-bypass: user', 'quorum-bypass: cluster'], ['quorum']],
   ['2 2 2', 'carol', ['no-spare-approver'], 'refuses'],
-  // The two differ here: the runbook accepts any value from 2.
-  ['2 3 2', 'carol dave erin', ['quorum-bypass: user'], []],
-  ['3 3 3', 'carol dave', ['no-spare-approver'], []],
+  ['2 3 2', 'carol dave erin', ['quorum-bypass: user'], 'refuses'],
+  ['3 3 3', 'carol dave', ['no-spare-approver'], 'refuses'],
 ])('the quorum values %s with admin and %s', async (numbers, ADMINS, subjects, expected) => {
   const [quorum, user, cluster] = numbers.split(' ');
   const values = { quorum, user, cluster };
