@@ -1,5 +1,5 @@
 import { isAccount, localizeArn, rootArn } from '../../core/arn.js';
-import { KeyspanError } from '../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -51,10 +51,11 @@ const CLOUDFRONT_IDENTITY =
  */
 export function parsePolicy(text: string, kind: PolicyKind): PolicyDocument {
   const document = parseSeededPolicy(text, kind);
-  for (const { resources } of document.statements) {
+  for (const [at, { resources }] of document.statements.entries()) {
     const isAll = !resources.negated && resources.texts.every((one) => one === '*');
-    if (kind === 'key' && !isAll) throw malformed(OTHER_RESOURCE);
-    if (resources.texts.some(hasWildcardService)) throw malformed(OPEN_SERVICE);
+    if (kind === 'key' && !isAll) throw inStatement(at, malformed(OTHER_RESOURCE));
+    const open = resources.texts.find(hasWildcardService);
+    if (open) throw inStatement(at, invalidField('Resource', open, OPEN_SERVICE));
   }
   if (kind === 'trust') checkValuesForIam(document);
   return document;
@@ -127,7 +128,8 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
     throw malformed(SYNTAX);
   }
   const document = object(json, 'The policy');
-  requireKnownFields(document, DOCUMENT_FIELDS);
+  const unknown = findUnknownField(document, DOCUMENT_FIELDS);
+  if (unknown !== undefined) throw malformed(describeUnknownField(unknown));
   const version = document['Version'] ?? '2008-10-17';
   if (typeof version !== 'string' || !VERSIONS.includes(version)) {
     throw malformed(`The policy's Version must be ${VERSIONS.join(' or ')}.`);
@@ -140,7 +142,7 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
     try {
       return readStatement(one, { kind, version });
     } catch (error) {
-      throw numberStatement(error, at + 1);
+      throw isKeyspanError(error) ? inStatement(at, error) : error;
     }
   });
   return { statements, index: indexStatements(statements) };
@@ -150,16 +152,40 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
 class StatementError extends KeyspanError {
   /** the rest of a sentence about the statement */
   readonly what: string;
+  /** the wrong value, as the policy has it */
+  readonly value: unknown;
+  /** the message of AWS's API, if it is not that sentence */
+  readonly apiMessage: string | undefined;
 
-  constructor(what: string) {
-    super('MalformedPolicyDocumentException', `A statement ${what}`);
+  constructor(what: string, value?: unknown, apiMessage?: string) {
+    super('MalformedPolicyDocumentException', `A statement ${what}.`);
     this.what = what;
+    this.value = value;
+    this.apiMessage = apiMessage;
   }
 }
 
-/** Keyspan's own messages say which statement they mean. AWS's stay as they are. */
-function numberStatement(error: unknown, number: number): unknown {
-  return error instanceof StatementError ? malformed(`Statement ${number} ${error.what}`) : error;
+const QUOTED_CHARS_MAX = 200;
+
+function quote(value: unknown): string {
+  const json = JSON.stringify(value);
+  return json.length > QUOTED_CHARS_MAX ? `${json.slice(0, QUOTED_CHARS_MAX)}…` : json;
+}
+
+/**
+ * Gives an error a reason that names the statement and the value. AWS's message stays as it is.
+ * @param at the statement's index
+ */
+function inStatement(at: number, error: KeyspanError): KeyspanError {
+  const place = `Statement ${at + 1}`;
+  if (!(error instanceof StatementError)) {
+    return new ExplainedError(error.code, `${place}: ${error.message}`, error.message);
+  }
+  const { code, what, value, apiMessage } = error;
+  const sentence = `${place} ${what}.`;
+  const reason = value === undefined ? sentence : `${place} ${what}: ${quote(value)}.`;
+  const message = apiMessage ?? sentence;
+  return reason === message ? malformed(message) : new ExplainedError(code, reason, message);
 }
 
 /** Single-valued keys, for which ForAllValues would match requests without the key. */
@@ -186,18 +212,19 @@ function validateDocument({ statements }: PolicyDocument, kind: PolicyKind): voi
     const { principals, conditions } = statement;
     for (const principal of principals?.texts ?? []) {
       const [type, name = ''] = principal.split(' ');
-      if (type === 'Service' && !SERVICE.test(name)) throw invalidPrincipals();
+      if (type === 'Service' && !SERVICE.test(name)) throw inStatement(at, invalidPrincipal(name));
     }
     for (const id of principals?.canonicalIds ?? []) {
-      if (kind !== 'bucket' || !CANONICAL_ID.test(id)) throw invalidPrincipals();
+      if (kind !== 'bucket' || !CANONICAL_ID.test(id)) throw inStatement(at, invalidPrincipal(id));
     }
     for (const condition of conditions) {
       const { operator, key, quantifier, isReadable } = condition;
       if (!isReadable) throw invalidValue(statement, at + 1, condition, describeValue(operator));
       const isOpen = quantifier === 'all' && SINGLE_VALUED.test(key);
       // KMS refuses this; IAM accepts it
-      if (isOpen && kind === 'key') throw malformed(OVERLY_PERMISSIVE);
-      if (kind === 'key' && KEY_DISTINGUISHING.test(key)) throw malformed(NOT_PERMITTED);
+      if (isOpen && kind === 'key') throw inStatement(at, malformed(OVERLY_PERMISSIVE));
+      if (kind === 'key' && KEY_DISTINGUISHING.test(key))
+        throw inStatement(at, malformed(NOT_PERMITTED));
     }
   }
 }
@@ -220,11 +247,16 @@ interface PolicyContext {
 
 function readStatement(given: unknown, { kind, version }: PolicyContext): Statement {
   const statement = object(given, 'A statement');
-  requireKnownFields(statement, STATEMENT_FIELDS);
+  const unknown = findUnknownField(statement, STATEMENT_FIELDS);
+  if (unknown !== undefined) {
+    throw new StatementError('has an unknown field', unknown, describeUnknownField(unknown));
+  }
   const sid = statement['Sid'] === undefined ? undefined : string(statement['Sid'], 'Sid');
   const effect = statement['Effect'];
   if (effect !== 'Allow' && effect !== 'Deny') {
-    throw malformed('The Effect of a statement must be Allow or Deny.');
+    const message = 'The Effect of a statement must be Allow or Deny.';
+    const what = effect === undefined ? 'has no Effect' : 'has an Effect other than Allow or Deny';
+    throw new StatementError(what, effect, message);
   }
   const variables = version === '2012-10-17';
   return {
@@ -249,7 +281,7 @@ function readNegatable(
     throw malformed(`Policy statement must contain ${field.toLowerCase()}s.`);
   }
   if ((plain === undefined) === (negative === undefined)) {
-    throw new StatementError(`must have either ${field} or Not${field}.`);
+    throw new StatementError(`must have either ${field} or Not${field}`);
   }
   return { given: plain ?? negative, negated: plain === undefined };
 }
@@ -257,10 +289,12 @@ function readNegatable(
 function readActions(statement: Json, kind: PolicyKind): PatternMatch {
   const { given, negated } = readNegatable(statement, 'Action', kind);
   const texts = strings(given, 'Action');
-  if (kind === 'identity' && texts.some((text) => text.split(':').length > 2)) {
-    throw malformed('Actions/Condition can contain only one colon.');
+  const long = texts.find((text) => text.split(':').length > 2);
+  if (kind === 'identity' && long) {
+    throw invalidField('Action', long, 'Actions/Condition can contain only one colon.');
   }
-  if (!texts.every((text) => ACTION.test(text))) throw invalidField('Action');
+  const wrong = texts.find((text) => !ACTION.test(text));
+  if (wrong !== undefined) throw invalidField('Action', wrong);
   const patterns = texts.map((text) => text.toLowerCase());
   return buildPatternMatch(texts, patterns, { negated, variables: false });
 }
@@ -311,7 +345,7 @@ function buildPatternMatch(
     exact: new Set(patterns.filter(isExact)),
     patterns: inexact.map((text) => {
       const template = readTemplate(text, { wildcards: true, variables: hasVariable(text) });
-      if (!template) throw new StatementError('has an invalid policy variable.');
+      if (!template) throw new StatementError('has an invalid policy variable', text);
       return template;
     }),
   };
@@ -339,7 +373,7 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
     return { texts: ['*'], everyone: true, arns: none, pathless: none, roots: none, negated };
   }
   const byType = Object.entries(object(given, 'Principal'));
-  if (byType.length === 0) throw invalidPrincipals();
+  if (byType.length === 0) throw invalidPrincipal(given);
   const texts: string[] = [];
   const arns = new Set<string>();
   const roots = new Set<string>();
@@ -348,13 +382,17 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
     const named = strings(value, 'Principal');
     if (type === 'CanonicalUser') canonicalIds = new Set(named);
     // services and identity providers are valid, but match nobody here
-    if (type !== 'AWS' && !OTHER_PRINCIPALS.includes(type)) throw invalidPrincipals();
+    if (type !== 'AWS' && !OTHER_PRINCIPALS.includes(type)) {
+      throw new StatementError('has an unknown type of principal', type, INVALID_PRINCIPALS);
+    }
     for (const name of named) {
       texts.push(type === 'AWS' ? name : `${type} ${name}`);
       if (type !== 'AWS' || name === '*' || addPrincipal(name, arns, roots)) continue;
       if (kind === 'bucket' && CLOUDFRONT_IDENTITY.test(name)) continue;
-      if (kind !== 'trust') throw invalidPrincipals();
-      throw malformed(`Invalid principal in policy: "AWS":"${name}"`);
+      const message =
+        kind === 'trust' ? `Invalid principal in policy: "AWS":"${name}"` : INVALID_PRINCIPALS;
+      const what = "has a principal that is not an account's id or the whole ARN of an identity";
+      throw new StatementError(what, name, message);
     }
   }
   const pathless = new Set([...arns].map(withoutPath));
@@ -381,15 +419,16 @@ function readConditions(given: unknown, variables: boolean): Condition[] {
     Object.entries(object(byKey, 'Condition')).map(([key, value]) => {
       const values = strings(value, 'Condition');
       const condition = readCondition(operator, key, values, { variables });
-      if (!condition) throw malformed(`The condition operator ${operator} is not supported.`);
-      return condition;
+      if (condition) return condition;
+      const message = `The condition operator ${operator} is not supported.`;
+      throw new StatementError('has an unsupported condition operator', operator, message);
     }),
   );
 }
 
 function strings(given: unknown, field: string): string[] {
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (list.length === 0) throw new StatementError(`has an empty ${field}.`);
+  if (list.length === 0) throw new StatementError(`has an empty ${field}`);
   return list.map((one) => string(one, field));
 }
 
@@ -398,7 +437,7 @@ function string(given: unknown, field: string): string {
   if (typeof given === 'string') return given;
   const bare = typeof given === 'boolean' || typeof given === 'number';
   if (bare && field === 'Condition') return String(given);
-  throw invalidField(field);
+  throw invalidField(field, given);
 }
 
 function object(given: unknown, what: string): Json {
@@ -408,16 +447,15 @@ function object(given: unknown, what: string): Json {
   return given as Json;
 }
 
-function requireKnownFields(given: Json, known: ReadonlySet<string>): void {
-  for (const name of Object.keys(given)) {
-    if (!known.has(name)) throw malformed(`The policy has an unknown field: ${name}.`);
-  }
-}
+const findUnknownField = (given: Json, known: ReadonlySet<string>): string | undefined =>
+  Object.keys(given).find((name) => !known.has(name));
+const describeUnknownField = (name: string): string => `The policy has an unknown field: ${name}.`;
 
 export const malformed = (message: string): KeyspanError =>
   new KeyspanError('MalformedPolicyDocumentException', message);
-const invalidField = (field: string): KeyspanError =>
-  new StatementError(`has an invalid ${field}.`);
+const invalidField = (field: string, value: unknown, apiMessage?: string): KeyspanError =>
+  new StatementError(`has an invalid ${field}`, value, apiMessage);
 export const INVALID_PRINCIPALS =
   'Policy contains a statement with one or more invalid principals.';
-const invalidPrincipals = (): KeyspanError => malformed(INVALID_PRINCIPALS);
+const invalidPrincipal = (value: unknown): KeyspanError =>
+  invalidField('Principal', value, INVALID_PRINCIPALS);

@@ -1,7 +1,7 @@
 import { KeyspanError, type ErrorCode } from '../errors.js';
 import type { ErrorDetail } from './detail.js';
 
-/** An error for which AWS's message is empty or vague. Only the audit record has the reason. */
+/** An error for which AWS's message is empty or vague. AWS's API never sends the reason. */
 export class ExplainedError extends KeyspanError {
   readonly reason: string;
 
@@ -10,3 +10,7 @@ export class ExplainedError extends KeyspanError {
     this.reason = reason;
   }
 }
+
+/** The most precise text of an error, for the operator. */
+export const explainError = (error: Error): string =>
+  error instanceof ExplainedError ? error.reason : error.message;

@@ -42,7 +42,8 @@ function within(field: string, check: () => unknown): void {
   try {
     check();
   } catch (error) {
-    throw error instanceof S3Error ? new SchemaError(error.message, [field]) : error;
+    if (!(error instanceof S3Error)) throw error;
+    throw new SchemaError(error.options.reason ?? error.message, [field]);
   }
 }
 

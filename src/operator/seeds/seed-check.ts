@@ -1,5 +1,6 @@
 // Applies AWS's rules to the policies of a seed, since that is how production's policies arrive.
 import type { Identities } from '../../auth/policies/identities.js';
+import { explainError } from '../../core/errors/explained-error.js';
 import { parsePolicy, parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import { parsePrincipal } from '../../auth/principal.js';
 import { noteBreach, type RuledRequest } from '../../auth/enforcement.js';
@@ -44,7 +45,7 @@ export async function checkSeed(
       check({ caller: { principal: parsePrincipal(rootArn(account)) }, call, isSeeded: true });
     } catch (error) {
       if (!(error instanceof Error && 'code' in error)) throw error;
-      const advice = `Correct the policy: ${error.message}`;
+      const advice = `Correct the policy: ${explainError(error)}`;
       noteBreach(call, { rule: 'seeded-policy', subject: 'a policy is invalid', advice });
     }
     return { place, breaches: call.breaches ?? [] };

@@ -1,5 +1,6 @@
 // Schemas that several parts of a seed share.
 import { isKeyspanError } from '../../core/errors.js';
+import { explainError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
 import { parseInputJson } from '../../core/text/input-json.js';
 import { SchemaError, mapOf, text, type Schema } from '../../protocol/schema.js';
@@ -24,7 +25,7 @@ export const policy =
   (value) => {
     const json = typeof value === 'string' ? value : JSON.stringify(value);
     if (typeof value === 'string') checkJson(value);
-    withSchemaErrors(() => check(json));
+    withSchemaErrors(() => check(json), explainError);
     return json;
   };
 
@@ -37,11 +38,11 @@ function checkJson(json: string): void {
 }
 
 /** Converts a service's validation errors to schema errors. */
-export function withSchemaErrors<T>(read: () => T): T {
+export function withSchemaErrors<T>(read: () => T, describe = ({ message }: Error) => message): T {
   try {
     return read();
   } catch (error) {
-    throw isKeyspanError(error) ? new SchemaError(error.message) : error;
+    throw isKeyspanError(error) ? new SchemaError(describe(error)) : error;
   }
 }
 

@@ -7,6 +7,7 @@ import type { RuledRequest } from '../../../auth/enforcement.js';
 import type { Identities } from '../../../auth/policies/identities.js';
 import type { Principal } from '../../../auth/principal.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { parseInputJson } from '../../../core/text/input-json.js';
 import { explainInput, positionIn } from '../../../core/text/input-text.js';
 import { findSimilarName } from '../../../core/text/similar-name.js';
@@ -25,7 +26,11 @@ export function parseDraftPolicy(text: string): PolicyDocument {
   explainInput(() => parseInputJson(text), malformed);
   const at = text.search(UNSTORABLE);
   if (at >= 0) throw malformed(`${positionIn(text, at)}: KMS takes only characters up to U+00FF`);
-  return parsePolicy(text, 'key');
+  try {
+    return parsePolicy(text, 'key');
+  } catch (error) {
+    throw error instanceof ExplainedError ? new KeyspanError(error.code, error.reason) : error;
+  }
 }
 
 export const KMS_PERMISSIONS = Object.keys(KMS_SCHEMAS)

@@ -1,5 +1,6 @@
 import { findFileName } from '../../../audit/file-names.js';
 import { isKeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { LIMITS } from '../../../core/limits.js';
 import { isForeignArn, localizeArn } from '../../../core/arn.js';
 import type { Condition } from '../../../auth/policies/condition.js';
@@ -72,8 +73,11 @@ export function readBucketPolicy(text: string, bucket: string): PolicyDocument {
   if (Buffer.byteLength(normalizePolicy(text)) > max) {
     throw malformed(`Normalized policy document exceeds the maximum allowed size of ${max} bytes`);
   }
-  if (!listResources(document).every((arn) => BUCKET_OF_RESOURCE.exec(arn)?.[1] === bucket)) {
-    throw malformed(INVALID_RESOURCE);
+  for (const [at, { resources }] of document.statements.entries()) {
+    const other = resources.texts.find((arn) => BUCKET_OF_RESOURCE.exec(arn)?.[1] !== bucket);
+    if (other === undefined) continue;
+    const reason = `Statement ${at + 1} has a resource outside the bucket: "${other}".`;
+    throw new S3Error('MalformedPolicy', INVALID_RESOURCE, { reason });
   }
   return document;
 }
@@ -85,7 +89,9 @@ function parse(text: string): PolicyDocument {
   try {
     return parsePolicy(text, 'bucket');
   } catch (error) {
-    throw isKeyspanError(error) ? malformed(error.message) : error;
+    if (!isKeyspanError(error)) throw error;
+    const reason = error instanceof ExplainedError ? error.reason : undefined;
+    throw new S3Error('MalformedPolicy', error.message, { reason });
   }
 }
 
