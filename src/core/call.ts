@@ -147,6 +147,8 @@ export interface Call extends CallOutcome {
   purpose?: CallPurpose;
   /** the operator's addition to a request that creates or updates an external key store */
   readonly proxyCa?: string | undefined;
+  /** the operator's addition to a request that sets a key's policy or description: the old text */
+  readonly replaces?: string | undefined;
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;
   /** a follower has only this of such a request, and passes it on to the leader */

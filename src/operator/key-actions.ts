@@ -1,5 +1,6 @@
 import { rootArn } from '../core/arn.js';
 import { deadlineIn } from '../core/deadline.js';
+import { KeyspanError } from '../core/errors.js';
 import type { Clusters } from '../cluster/clusters.js';
 import { newRequestId, type HsmKeyId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
@@ -24,6 +25,7 @@ const ENDPOINT_LABEL = 'operator';
 /** Nobody can listen in on the socket, so policies that require TLS accept it. */
 const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
 const DIRECT_ORIGIN = { ...ORIGIN, userAgent: DIRECT_USER_AGENT };
+const REPLACING_ACTIONS = ['PutKeyPolicy', 'UpdateKeyDescription'];
 
 /** The actions of `keyspan key`. */
 export function keyHandlers(parts: KeyParts) {
@@ -58,12 +60,17 @@ export function keyHandlers(parts: KeyParts) {
       accessKey,
       isDirect,
       proxyCa,
+      replaces,
       region = parts.region,
     }) => {
+      if (replaces !== undefined && !REPLACING_ACTIONS.includes(action)) {
+        const message = `Only ${REPLACING_ACTIONS.join(' and ')} take "replaces".`;
+        throw new KeyspanError('KeyspanUsage', message);
+      }
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);
       const { request_timeout_ms: usual, work_timeout_ms: long } = LIMITS;
       const deadline = deadlineIn(isSlow(action, params) ? long : usual);
-      const call = { requestId: newRequestId(), deadline, proxyCa, isSetUp: !isDirect };
+      const call = { requestId: newRequestId(), deadline, proxyCa, replaces, isSetUp: !isDirect };
       const { vpcEndpoint } = parts.callers;
       const origin = { ...(isDirect ? DIRECT_ORIGIN : ORIGIN), vpcEndpoint };
       const caller = { principal, region, origin };

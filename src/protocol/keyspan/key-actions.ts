@@ -99,6 +99,8 @@ export const KEY_ACTIONS = {
       isDirect: optional(flag),
       /** for an external key store that is created or updated: what to trust for it, in PEM */
       proxyCa: optional(text({ max: LIMITS.key_store_ca_max_chars })),
+      /** for PutKeyPolicy and UpdateKeyDescription: the request fails unless this text is stored */
+      replaces: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
     }),
     // the action's result, with blobs in base64
     returns<Readonly<Record<string, unknown>>>(),

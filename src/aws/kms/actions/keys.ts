@@ -1,7 +1,7 @@
 import { authorizeAccount, authorizeKey, findAuthorized } from '../access/authorize.js';
 import { withKeyStore, toKeyMetadata } from '../keys/key-metadata.js';
 import { requireState } from '../keys/key.js';
-import { changeKey } from '../keys/key-change.js';
+import { changeKey, requireReplaced } from '../keys/key-change.js';
 import { findKey, findKeyById } from '../keys/key-lookup.js';
 import { pageByName, paginate, readMarker } from '../keys/pagination.js';
 import { listReplicaRegions } from '../keys/related-keys.js';
@@ -135,6 +135,7 @@ async function updateKeyDescription(
   const { Description } = request.params;
   const key = findAuthorized(kms, request);
   requireState(key, request.rules);
+  requireReplaced(request, key, 'description');
   if (key.description !== Description) {
     await changeKey(kms, request, key, { description: Description });
   }

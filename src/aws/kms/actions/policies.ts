@@ -23,7 +23,7 @@ import { checkConditions } from '../../../auth/rules/partitions.js';
 import { noteOrphans, noteShownIds, showPolicy } from '../../../auth/rules/recreated-principals.js';
 import type { AccessDetails } from '../access/access-context.js';
 import { authorizeKey, findAuthorized, toObserved } from '../access/authorize.js';
-import { changeKey } from '../keys/key-change.js';
+import { changeKey, requireReplaced } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pagination.js';
@@ -184,6 +184,7 @@ async function putKeyPolicy(
     throw invalid('The AWS_RAM policy can only be managed by the RAM service.');
   }
   requirePolicyName(params.PolicyName);
+  requireReplaced(request, key, 'policy');
   const principalIds = checkPolicy(kms, params.Policy, request, {
     key,
     keyArn: key.arn,
