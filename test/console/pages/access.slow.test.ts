@@ -41,7 +41,7 @@ test('a denial is found in the audit log, understood and fixed', async () => {
   const saved = await editor.inputValue();
   await editor.fill(saved.replace('"invoices"', '"invoices" "'));
   await tab.sees('MalformedPolicyDocumentException');
-  await tab.button('Discard').click();
+  await tab.agreeTo('Discard');
   await tab.sees('make the request meet the condition', decision);
   await editor.fill(saved.replace('"invoices"', '["invoices", "orders"]'));
   await tab.sees('Allowed with your edit', decision);
@@ -68,7 +68,7 @@ test("a suggested statement keeps the condition of the role's policy", async () 
   await tab.sees('Allowed with your edit', tab.panel('Decision'));
   const edited = await tab.panel('Key policy').getByRole('textbox').first().inputValue();
   expect(JSON.parse(edited).Statement.at(-1)).toMatchObject({ Action: 'kms:Encrypt', Condition });
-  await tab.button('Discard').click();
+  await tab.agreeTo('Discard');
 });
 
 test('Access points out a comparison that lacks a set operator', async () => {

@@ -163,6 +163,7 @@ describe('initialization', () => {
     ]);
     expect(readFileSync(await download.path(), 'utf8')).toContain('BEGIN CERTIFICATE REQUEST');
     await tab.press('Sign the CSR');
+    await tab.page.reload();
     await tab.sees('Passed', step('Sign the CSR'));
     await tab.button('Initialize the cluster').click();
     await tab.page.getByLabel('Password for the admin').fill(PASSWORDS.ADMIN_PASSWORD);

@@ -149,7 +149,8 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
   await job('sees on the first page that it has failed, and repairs it', async () => {
     await tab.press('Disconnect <b>ours</b>');
     await scene.resetPassword('changed-by-someone');
-    await tab.press('Connect <b>ours</b>');
+    await tab.button('Connect <b>ours</b>').click();
+    await tab.sees(/^Failed$/, tab.page.locator('.command-line'));
     await tab.go('');
     await tab.sees('The key store <b>ours</b> has FAILED with INVALID_CREDENTIALS');
     await tab.sees(/key-store connect cks-\w+ --reset-password/);
@@ -177,7 +178,7 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     await follow('Open the key store');
     await tab.sees(/key-store connect cks-\w+ --reset-password/);
     await tab.press('Disconnect <b>ours</b>');
-    await tab.press('Connect <b>ours</b>');
+    await tab.button('Connect <b>ours</b>').click();
     await fill({
       'Password of the admin': ADMIN_PASSWORD,
       'New password of kmsuser': PASSWORDS.KMSUSER_PASSWORD,
@@ -218,7 +219,7 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     await runCommandOf('Create the key store', { XKS_SECRET });
     await follow('theirs');
     await scene.operate('XksCredentialDelete', { accessKeyId });
-    await tab.press('Connect theirs');
+    await tab.button('Connect theirs').click();
     await tab.sees('FAILED', heading());
     expect(await tab.panel('Repair').textContent()).not.toContain('kmsuser');
     // a wrong secret leaves the store disconnected, and the form in place
@@ -358,7 +359,7 @@ test('the console serves a developer and an operator', MANY_STEPS, async () => {
     const CustomKeyStoreId = keyStores.find(({ cluster }) => cluster)?.id;
     const params = { CustomKeyStoreId, KeyStorePassword: PASSWORDS.KMSUSER_PASSWORD };
     await scene.operate('KmsCall', { action: 'UpdateCustomKeyStore', params });
-    await tab.press('Connect <b>ours</b>');
+    await tab.button('Connect <b>ours</b>').click();
     await tab.sees('FAILED with INVALID_CREDENTIALS');
     await scene.resetPassword(PASSWORDS.KMSUSER_PASSWORD);
     await tab.go(`cluster?id=${scene.cluster}`);

@@ -116,6 +116,14 @@ export class ConsolePage {
     expect(outcome, errors.join('\n')).not.toBe('Failed');
   }
 
+  /** Presses a button that asks first, and agrees. */
+  async agreeTo(name: string): Promise<void> {
+    await this.button(name).click();
+    const dialog = this.page.getByRole('dialog');
+    await dialog.getByRole('button').last().click();
+    await dialog.waitFor({ state: 'detached' });
+  }
+
   /** Presses Tab until the element has the focus, and checks that the focus is visible. */
   async tabTo(element: Locator): Promise<void> {
     await element.waitFor();

@@ -2,7 +2,6 @@ import { Command } from '../components/command.js';
 import { TextArea, TextField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { useEdit } from '../components/edit.js';
-import { indentPolicy } from '../state/format.js';
 import { installation } from '../state/live.js';
 import { usePrincipals } from '../state/principals.js';
 import { useQuery } from '../state/query.js';
@@ -18,7 +17,7 @@ export function AccessPage() {
   const keyName = question?.action.startsWith('s3:') ? saved.data?.kms?.resource : question?.key;
   const shown = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName });
   const key = shown.isOutdated ? undefined : shown.data;
-  const edit = useEdit(`policy of ${key?.arn}`, key ? indentPolicy(key.policy) : '');
+  const edit = useEdit(key, 'policy');
   const edited = useQuery(
     'PolicyExplain',
     question && key && { ...question, keyPolicy: edit.value },
@@ -46,6 +45,7 @@ export function AccessPage() {
           <Decision
             saved={saved}
             drafted={edit.isEdited ? edited : undefined}
+            remarks={edited.data?.remarks ?? []}
             onAdd={
               key?.manager === 'CUSTOMER'
                 ? (statement) => edit.onInput(addStatement(edit.value, statement))

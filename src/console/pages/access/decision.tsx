@@ -1,4 +1,5 @@
 import { lastPart, parseArn } from '../../../core/arn.js';
+import { capitalize } from '../../../core/text/capitalize.js';
 import { adviseOnCondition } from '../../../protocol/aws/condition-advice.js';
 import { omitAliasCondition, warnOfKeyId } from '../../../protocol/aws/key-id-advice.js';
 import type {
@@ -23,11 +24,13 @@ interface DecisionProps {
   readonly saved: Query<PolicyExplanation>;
   /** the decision under the edited policy, if there is one */
   readonly drafted: Query<PolicyExplanation> | undefined;
+  /** what is doubtful about the key policy in the editor */
+  readonly remarks: readonly string[];
   /** adds a statement to the key policy in the editor */
   readonly onAdd: ((statement: object) => void) | undefined;
 }
 
-export function Decision({ saved, drafted, onAdd }: DecisionProps) {
+export function Decision({ saved, drafted, remarks, onAdd }: DecisionProps) {
   const { data: explanation, isOutdated } = drafted ?? saved;
   if (!explanation || isOutdated) return <NoDecision isPending={isOutdated ?? false} />;
   const { allowed, reason, denial, principal, kms } = explanation;
@@ -50,6 +53,11 @@ export function Decision({ saved, drafted, onAdd }: DecisionProps) {
           <p>{denial?.reason ?? reason}</p>
         </Notice>
       )}
+      {remarks.map((remark) => (
+        <Notice key={remark} tone="warn">
+          {capitalize(remark)}
+        </Notice>
+      ))}
       <Policies explanation={explanation} />
       {kms && (
         <>

@@ -1,14 +1,11 @@
-import { capitalize } from '../../../core/text/capitalize.js';
 import type { PolicyExplanation } from '../../../protocol/aws/policy-explanation.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
-import { EditConflict, unlessChanged, type Edit } from '../components/edit.js';
+import { DiscardButton, EditConflict, type Edit } from '../components/edit.js';
 import { TextArea, TextField, useField } from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
-import { CodeBlock, formatError, Notice, Panel } from '../components/layout.js';
-import { call } from '../state/api.js';
+import { CodeBlock, formatError, Panel } from '../components/layout.js';
 import { callerAt, kmsAction } from '../state/callers.js';
-import { indentPolicy } from '../state/format.js';
 import { usePrincipals } from '../state/principals.js';
 import type { Query } from '../state/query.js';
 
@@ -44,12 +41,8 @@ export function PolicyEditor({ details: key, edit, checked }: EditorProps) {
     );
   }
   const change = { KeyId: key.id, PolicyName: 'default', Policy: edit.value };
-  const read = async () => indentPolicy((await call('KeyShow', { key: key.arn })).policy);
-  const save = unlessChanged(
-    edit,
-    read,
-    kmsAction('PutKeyPolicy', change, callerAt(key, as.value)),
-  );
+  const options = { ...callerAt(key, as.value), replaces: edit.base };
+  const save = edit.saveWith(kmsAction('PutKeyPolicy', change, options));
   // the last error stays until the next is known, or the text would jump with each keystroke
   const problem = checked.error && formatError(checked.error);
   return (
@@ -62,11 +55,6 @@ export function PolicyEditor({ details: key, edit, checked }: EditorProps) {
         onInput={edit.onInput}
         problem={problem}
       />
-      {checked.data?.remarks?.map((remark) => (
-        <Notice key={remark} tone="warn">
-          {capitalize(remark)}
-        </Notice>
-      ))}
       <div class="toolbar">
         <TextField
           label="Save as"
@@ -76,9 +64,7 @@ export function PolicyEditor({ details: key, edit, checked }: EditorProps) {
         />
       </div>
       <FormButtons>
-        <button type="button" aria-disabled={!edit.isEdited} onClick={edit.discard}>
-          Discard
-        </button>
+        <DiscardButton edit={edit}>Discard</DiscardButton>
         <ActionButton
           class="primary"
           action={save}

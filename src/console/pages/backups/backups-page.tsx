@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ListedBackup } from '../../../protocol/keyspan/backup-actions.js';
 import { ActionForm } from '../components/action-button.js';
-import { Choice, useField } from '../components/fields.js';
+import { Choice, useChoice } from '../components/fields.js';
 import { Empty, ErrorNotice, Page, Panel } from '../components/layout.js';
 import { List } from '../components/list.js';
 import { NewButton } from '../components/new-button.js';
@@ -124,19 +124,17 @@ export function BackupsPage() {
 }
 
 function CreateBackup({ onDone }: { onDone: () => void }) {
-  const field = useField();
   const active = clusters.value.filter(({ state }) => isUsable(state)).map(({ id }) => id);
-  const cluster = active.find((id) => id === field.value) ?? active[0];
+  const cluster = useChoice(active[0]);
   return (
     <Panel title="New backup" aside="AWS has no call for this, and takes backups by itself">
-      {cluster ? (
-        <ActionForm submit="Take the backup" action={createBackup(cluster)} onDone={onDone}>
+      {active.length > 0 ? (
+        <ActionForm submit="Take the backup" action={createBackup(cluster.value)} onDone={onDone}>
           <div class="toolbar">
             <Choice
               label="Cluster"
               choices={active.map((id) => [id, nameCluster(id)])}
-              {...field}
-              value={cluster}
+              {...cluster}
             />
           </div>
         </ActionForm>

@@ -110,9 +110,9 @@ export function ActionButton<T>(props: ButtonProps<T>) {
   );
 }
 
-function Confirmation(props: {
+export function Confirmation(props: {
   question: Question;
-  command: string;
+  command?: string;
   children: Children;
   answer: (isConfirmed: boolean) => void;
 }) {
@@ -133,7 +133,7 @@ function Confirmation(props: {
     >
       <h2 id={id}>{question}</h2>
       <div class="stack">{consequence}</div>
-      <Command text={props.command} />
+      {props.command && <Command text={props.command} />}
       <div class="row">
         <button type="button" autofocus onClick={() => dialog.current?.close()}>
           Cancel

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { failure } from '../state/actions.js';
 import { forgetDraft, keepDraft, nameDraft, readDraft } from '../state/drafts.js';
 import { hasHiddenCharacters } from '../state/visible-text.js';
-import { formatError } from './layout.js';
+import { formatError, PanelTitle } from './layout.js';
 import { Mark } from './status.js';
 
 export interface Bound {
@@ -13,10 +13,21 @@ export interface Bound {
   readonly initial?: string | undefined;
 }
 
-/** Returns the properties of a field whose value survives a visit to another page. */
-export function useField(initial = ''): Bound {
-  const [value, onInput] = useState(initial);
-  return { value, onInput, initial };
+/**
+ * Returns the properties of a field whose value survives a visit to another page. It follows
+ * `initial` until something is entered. `reset` goes back to that, unless the text has changed.
+ */
+export function useField(initial = ''): Bound & { readonly reset: () => void } {
+  const [entered, onInput] = useState<string>();
+  const reset = (): void => onInput((now) => (now === entered ? undefined : now));
+  return { value: entered ?? initial, onInput, initial, reset };
+}
+
+/** Like `useField`, for a choice from a list that changes. It stays with its first suggestion. */
+export function useChoice(suggested: string | undefined): Bound {
+  const first = useRef(suggested);
+  first.current ??= suggested;
+  return useField(first.current);
 }
 
 /** Like `useField`, for a text that may be secret, or must be typed again each time. */
@@ -35,17 +46,18 @@ interface FieldProps extends Bound {
 
 const NO_CORRECTIONS = { spellcheck: false, autocapitalize: 'off', autocomplete: 'off' } as const;
 
-/** Returns the properties that all controls have, and the error to show below one. */
-function useControl<E extends HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>({
-  label,
-  value,
-  onInput,
-  initial,
-  problem,
-}: FieldProps) {
+/**
+ * Returns the properties that all controls have, and the error to show below one.
+ * @param basis what a draft is a change of. It is not restored on another basis
+ */
+function useControl<E extends HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>(
+  { label, value, onInput, initial, problem }: FieldProps,
+  basis = initial ?? '',
+) {
   const [id, errorId] = [useId(), useId()];
   const ref = useRef<E>(null);
-  const draft = initial === undefined ? undefined : nameDraft(label, initial);
+  const panel = useContext(PanelTitle);
+  const draft = initial === undefined ? undefined : nameDraft(panel, label, basis);
   useLayoutEffect(() => {
     const kept = draft && readDraft(draft);
     if (kept !== undefined) onInput(kept);
@@ -158,20 +170,25 @@ export function TextArea(props: FieldProps & { rows: number }) {
   );
 }
 
-/** @param props.choices values, or values with their texts */
-export function Choice(
-  props: FieldProps & { choices: readonly (string | readonly [string, string])[] },
-) {
+interface ChoiceProps extends FieldProps {
+  /** values, or values with their texts */
+  readonly choices: readonly (string | readonly [string, string])[];
+  /** ends a sentence about a value that is not among them */
+  readonly whyNot?: string;
+}
+
+/** A value that is not offered leaves the field empty, and its form is not sent. */
+export function Choice({ whyNot = 'is no longer available', ...props }: ChoiceProps) {
   const choices = props.choices.map((one) => (typeof one === 'string' ? [one, one] : one));
-  // a draft may name what is no longer offered
-  const onInput = (value: string): void => {
-    if (choices.some(([offered]) => offered === value)) props.onInput(value);
-  };
-  const { control, error } = useControl<HTMLSelectElement>({ ...props, onInput });
+  const isOffered = choices.some(([offered]) => offered === props.value);
+  const problem = isOffered ? props.problem : `${props.value} ${whyNot}. Choose another.`;
+  // a draft outlasts a change of the suggestion
+  const { control, error } = useControl<HTMLSelectElement>({ ...props, problem }, '');
   return (
     <div class="field">
       <label for={control.id}>{props.label}</label>
-      <select {...control}>
+      <select {...control} value={isOffered ? props.value : ''}>
+        {!isOffered && <option value="" disabled hidden />}
         {choices.map(([value, text]) => (
           <option key={value} value={value}>
             {text}

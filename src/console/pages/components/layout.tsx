@@ -1,4 +1,4 @@
-import type { ComponentChildren as Children } from 'preact';
+import { createContext, type ComponentChildren as Children } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import type { ApiError } from '../state/api.js';
 import { focusNewView } from '../state/route.js';
@@ -42,13 +42,18 @@ interface PanelProps {
   readonly children?: Children;
 }
 
+/** It tells apart the drafts of two forms whose fields have the same labels. */
+export const PanelTitle = createContext('');
+
 export const Panel = ({ title, aside, flush, children }: PanelProps) => (
   <section class="panel">
     <header>
       <h2>{title}</h2>
       {aside && <div class="row muted">{aside}</div>}
     </header>
-    <div class={flush ? undefined : 'panel-body'}>{children}</div>
+    <div class={flush ? undefined : 'panel-body'}>
+      <PanelTitle.Provider value={title}>{children}</PanelTitle.Provider>
+    </div>
   </section>
 );
 

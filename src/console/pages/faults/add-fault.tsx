@@ -80,13 +80,13 @@ export function AddFault() {
     ['call', "An application's PKCS #11 call"],
     ...hsms,
   ];
-  const value = choices.some(([one]) => one === target.value) ? target.value : 'action';
+  const isOffered = choices.some(([one]) => one === target.value);
   return (
     <Panel title="New fault">
       <div class="toolbar">
-        <Choice label="Target" choices={choices} {...target} value={value} />
+        <Choice label="Target" choices={choices} whyNot="is not active" {...target} />
       </div>
-      <FaultForm key={value} target={value} />
+      {isOffered && <FaultForm key={target.value} target={target.value} />}
     </Panel>
   );
 }

@@ -3,7 +3,7 @@ import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js'
 import type { CertificateReport } from '../../../protocol/console/api.js';
 import { ActionButton, ActionForm } from '../components/action-button.js';
 import { Command } from '../components/command.js';
-import { Choice, TextArea, TextField, useField } from '../components/fields.js';
+import { Choice, TextArea, TextField, useChoice, useField } from '../components/fields.js';
 import type { Place } from '../state/callers.js';
 import { installation, type Cluster } from '../state/live.js';
 import { link } from '../state/route.js';
@@ -27,7 +27,7 @@ export function CreateClusterForm() {
 }
 
 export function CreateHsmForm({ cluster }: { cluster: Cluster }) {
-  const zone = useField(cluster.zones[0]);
+  const zone = useChoice(cluster.zones[0]);
   return (
     <ActionForm submit="Create the HSM" action={actions.createHsm(cluster, zone.value)}>
       <div class="toolbar">

@@ -7,6 +7,7 @@ import { Command } from '../components/command.js';
 import { ErrorNotice, Notice } from '../components/layout.js';
 import { Shape } from '../components/status.js';
 import { clearCommandBar, failure } from '../state/actions.js';
+import { keepJsonDraft, readJsonDraft } from '../state/drafts.js';
 import type { Cluster } from '../state/live.js';
 import { useQuery } from '../state/query.js';
 import { link } from '../state/route.js';
@@ -54,7 +55,8 @@ function countDone(
 
 export function Steps({ cluster }: { cluster: Cluster | undefined }) {
   const [identity, setIdentity] = useState<CertificateReport>();
-  const [claim, setClaim] = useState<SignedCsr>();
+  const draft = `certificates of ${cluster?.id}`;
+  const [claim, setClaim] = useState(() => readJsonDraft<SignedCsr>(draft));
   const isVerified = identity?.checks.every(({ passed }) => passed) ?? false;
   const isInitialized = countDone(cluster, { isVerified, isSigned: true }) > 4;
   const inspection = useQuery(
@@ -69,6 +71,7 @@ export function Steps({ cluster }: { cluster: Cluster | undefined }) {
   const changeClaim = (changed: SignedCsr | undefined): void => {
     // an error there is about the former certificates
     if (failure.peek()) clearCommandBar();
+    keepJsonDraft(draft, changed);
     setClaim(changed);
   };
   const forms = cluster

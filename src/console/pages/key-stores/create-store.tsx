@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import type { KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionForm } from '../components/action-button.js';
-import { Choice, TextField, useField } from '../components/fields.js';
+import { Choice, TextField, useChoice, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { clusters, frame, type Cluster } from '../state/live.js';
@@ -50,10 +50,14 @@ export function CreateStore(props: {
 
 /** @param props.free the active clusters that have no key store yet */
 function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: readonly Cluster[] }) {
-  const [chosen, admin, kmsuser] = [useField(), useField(), useField()];
-  const cluster = free.find(({ id }) => id === chosen.value) ?? free[0];
+  const chosen = useChoice(free[0]?.id);
+  const [admin, kmsuser] = [useField(), useField()];
+  const cluster = free.find(({ id }) => id === chosen.value);
   const { data } = useQuery('UserReport', cluster && { cluster: cluster.id });
-  if (!cluster) return <NoFreeCluster />;
+  if (free.length === 0) return <NoFreeCluster />;
+  const choices = free.map(({ id }) => [id, nameCluster(id)] as const);
+  const clusterField = <Choice label="Cluster" choices={choices} {...chosen} />;
+  if (!cluster) return clusterField;
   const needsUser = !data?.users?.some(({ username }) => username === 'kmsuser');
   const passwords = { admin: needsUser ? admin.value : undefined, kmsuser: kmsuser.value };
   return (
@@ -65,12 +69,7 @@ function CloudHsmForm({ name, nameField, onDone, free }: FormProps & { free: rea
     >
       <div class="fields">
         {nameField}
-        <Choice
-          label="Cluster"
-          choices={free.map(({ id }) => [id, nameCluster(id)])}
-          {...chosen}
-          value={cluster.id}
-        />
+        {clusterField}
         {needsUser && (
           <TextField label="Password of the admin" type="password" required {...admin} />
         )}

@@ -10,7 +10,7 @@ import {
 import { changeHsm } from '../cluster/cluster-actions.js';
 import { ActionForm } from '../components/action-button.js';
 import { Command } from '../components/command.js';
-import { Choice, TextField, useField } from '../components/fields.js';
+import { Choice, TextField, useChoice, useField } from '../components/fields.js';
 import { Notice, Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
 import { nameCluster } from '../state/cluster-name.js';
@@ -103,12 +103,12 @@ function ChangeKmsUser(props: { store: KeyStoreSummary; verb: 'create' | 'change
 }
 
 function ChangeCluster({ store }: { store: KeyStoreSummary }) {
-  const field = useField();
   const choices = clusters.value
     .filter(({ account, region }) => account === store.account && region === store.region)
     .filter(({ id, isForKms, state }) => !isForKms && state === 'ACTIVE' && id !== store.cluster)
     .map(({ id }) => id);
-  const chosen = choices.find((id) => id === field.value) ?? choices[0];
+  const field = useChoice(choices[0]);
+  const chosen = field.value;
   const deletion = findTrouble(store, 'cluster-deleted');
   return (
     <>
@@ -116,7 +116,7 @@ function ChangeCluster({ store }: { store: KeyStoreSummary }) {
       <a href={link('backups', { 'backups.filter': store.cluster })}>
         Restore a backup of {store.cluster}
       </a>
-      {chosen && (
+      {choices.length > 0 && (
         <ActionForm
           submit={SUBMIT}
           action={ifUpdatable(store, chosen, reconnect(store, setStoreCluster(store, chosen)))}
@@ -125,7 +125,6 @@ function ChangeCluster({ store }: { store: KeyStoreSummary }) {
             label="New cluster"
             choices={choices.map((id) => [id, nameCluster(id)])}
             {...field}
-            value={chosen}
           />
         </ActionForm>
       )}

@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { printableName } from '../../../core/text/printable-text.js';
 import { diagnoseProxy, type KeyStoreSummary } from '../../../protocol/keyspan/key-stores.js';
 import { ActionButton } from '../components/action-button.js';
@@ -7,6 +7,7 @@ import { NewButton } from '../components/new-button.js';
 import { Status } from '../components/status.js';
 import { CreateKey } from '../keys/create-key.js';
 import { KmsKeys } from '../keys/key-list.js';
+import { markFailed } from '../state/actions.js';
 import { nameCluster } from '../state/cluster-name.js';
 import { clusters } from '../state/live.js';
 import { useQuery } from '../state/query.js';
@@ -23,6 +24,10 @@ export const describeKind = ({ proxy }: KeyStoreSummary): string =>
 /** The button turns into its opposite in place, so that it keeps the keyboard's focus. */
 export function Connection(props: { store: KeyStoreSummary; class?: 'primary' | 'quiet' }) {
   const { store, ...look } = props;
+  // KMS answers at once, and connects afterwards
+  useEffect(() => {
+    if (store.state === 'FAILED') markFailed(connect(store));
+  }, [store]);
   const [verb, action] = store.state.startsWith('DISCONNECT')
     ? ['Connect', connect(store)]
     : ['Disconnect', disconnect(store)];

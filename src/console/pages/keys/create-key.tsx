@@ -66,14 +66,14 @@ function createKey({ usage, spec, alias, description, store, xksKey }: Wanted): 
 
 /** @param props.store creates the key there. Such a key is always a symmetric encryption key. */
 export function CreateKey({ store }: { store?: KeyStoreSummary }) {
-  const [usageField, specField] = [useField('encrypt'), useField()];
+  const usageField = useField('encrypt');
   const [aliasField, description, xksKey] = [useField(), useField(), useField()];
   const usage = usageField.value as Usage;
   const specs = USAGES[usage][1].split(' ');
-  const spec = specs.find((one) => one === specField.value) ?? specs[0] ?? '';
+  const spec = useField(specs[0]);
   const typed = aliasField.value.trim();
   const alias = toAliasName(typed);
-  const wanted = { usage, spec, alias, description: description.value, store };
+  const wanted = { usage, spec: spec.value, alias, description: description.value, store };
   return (
     <Panel title="New key">
       <ActionForm
@@ -85,7 +85,9 @@ export function CreateKey({ store }: { store?: KeyStoreSummary }) {
         <div class="fields">
           <TextField label="Alias" placeholder="optional" {...aliasField} />
           {!store && <Choice label="Usage" choices={Object.keys(USAGES)} {...usageField} />}
-          {!store && <Choice label="Spec" choices={specs} {...specField} value={spec} />}
+          {!store && (
+            <Choice label="Spec" choices={specs} whyNot="does not fit this usage" {...spec} />
+          )}
           {store?.proxy && <TextField label="Id of the external key" required {...xksKey} />}
           <TextField label="Description" placeholder="optional" {...description} />
         </div>

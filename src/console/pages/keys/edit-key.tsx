@@ -6,7 +6,7 @@ import {
 } from '../../../protocol/aws/key-creation.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton, ActionForm, type Question } from '../components/action-button.js';
-import { EditConflict, unlessChanged, useEdit } from '../components/edit.js';
+import { EditConflict, useEdit } from '../components/edit.js';
 import { Choice, TextField, useField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import type { Action } from '../state/actions.js';
@@ -22,11 +22,11 @@ interface Props {
 /** @param operand the last word of the command, which may look like an option */
 function change(
   key: KeyDetails,
-  [action, params]: [string, object],
+  [action, params, replaces]: [action: string, params: object, replaces?: string],
   start: string,
   operand?: string,
 ): Action {
-  const { command, run } = kmsAction(action, params, callerAt(key), start);
+  const { command, run } = kmsAction(action, params, { ...callerAt(key), replaces }, start);
   const last =
     operand === undefined ? '' : (operand.startsWith('-') ? ' --' : '') + sh` ${operand}`;
   return { command: command + last, run };
@@ -46,14 +46,20 @@ export function EditKey({ details }: Props) {
 }
 
 const Removals = (props: {
-  items: readonly (readonly [string, Action])[];
+  items: readonly (readonly [string, Action, Question?])[];
   onDone?: () => void;
 }) => (
   <ul class="copies">
-    {props.items.map(([name, action]) => (
+    {props.items.map(([name, action, question]) => (
       <li key={name}>
         <code>{name}</code>
-        <ActionButton class="quiet" label={`Remove ${name}`} action={action} onDone={props.onDone}>
+        <ActionButton
+          class="quiet"
+          label={`Remove ${name}`}
+          action={action}
+          confirm={question}
+          onDone={props.onDone}
+        >
           Remove
         </ActionButton>
       </li>
@@ -70,6 +76,7 @@ function Aliases({ details: key }: Props) {
     [
       AliasName,
       change(key, ['DeleteAlias', { AliasName }], 'keyspan key alias remove', AliasName),
+      [`Remove ${AliasName}?`, 'Requests that name the key by this alias will fail.'],
     ] as const;
   // the address may name the key by the alias that is gone
   const stay = (): void => location.replace(link('keys', { key: key.arn }));
@@ -82,7 +89,7 @@ function Aliases({ details: key }: Props) {
         sh`keyspan key alias add ${key.id}`,
         name ?? 'NAME',
       )}
-      onDone={() => field.onInput('')}
+      onDone={field.reset}
     >
       {key.aliases.length > 0 && <Removals items={key.aliases.map(remove)} onDone={stay} />}
       <div class="fields">
@@ -129,7 +136,7 @@ function Tags({ details: key }: Props) {
       submit="Set the tag"
       action={set}
       confirm={askToReplace}
-      onDone={() => [name, value].forEach((field) => field.onInput(''))}
+      onDone={() => [name, value].forEach((field) => field.reset())}
     >
       {items.length > 0 && <Removals items={items} />}
       <div class="fields">
@@ -141,13 +148,12 @@ function Tags({ details: key }: Props) {
 }
 
 function Description({ details: key }: Props) {
-  const edit = useEdit(`description of ${key.arn}`, key.description);
+  const edit = useEdit(key, 'description');
   const params = { KeyId: key.arn, Description: edit.value };
   const start = sh`keyspan key description ${key.id}`;
-  const save = change(key, ['UpdateKeyDescription', params], start, edit.value);
-  const read = async () => (await call('KeyShow', { key: key.arn })).description;
+  const save = change(key, ['UpdateKeyDescription', params, edit.base], start, edit.value);
   return (
-    <ActionForm submit="Save the description" action={unlessChanged(edit, read, save)}>
+    <ActionForm submit="Save the description" action={edit.saveWith(save)}>
       <EditConflict edit={edit} noun="description" />
       <TextField label="New description" value={edit.value} onInput={edit.onInput} />
     </ActionForm>
@@ -178,6 +184,7 @@ function Rotation({ details: key }: Props) {
         ['EnableKeyRotation', params],
         sh`keyspan key rotate ${key.id} --every ${days.value.trim()}`,
       )}
+      onDone={days.reset}
     >
       {key.rotation && <Removals items={[[`every ${key.rotation.periodDays} days`, off]]} />}
       <div class="fields">

@@ -43,7 +43,7 @@ export function KeyPage({ reference }: { reference: string }) {
         <>
           <div class="columns">
             <Overview details={key} />
-            {key.manager === 'AWS' ? <ManagedByAws /> : <TryKey details={key} />}
+            {key.manager === 'AWS' ? <ManagedByAws /> : <TryKey key={key.arn} details={key} />}
           </div>
           {key.manager !== 'AWS' && <EditKey key={key.arn} details={key} />}
           <Materials details={key} />

@@ -1,7 +1,14 @@
 import { useState } from 'preact/hooks';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
-import { Choice, TextArea, TextField, useField, useUnsavedField } from '../components/fields.js';
+import {
+  Choice,
+  TextArea,
+  TextField,
+  useChoice,
+  useField,
+  useUnsavedField,
+} from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
 import { Panel } from '../components/layout.js';
 import { usePrincipals } from '../state/principals.js';
@@ -50,7 +57,7 @@ function buildRequest(
 const isSymmetric = ({ spec }: KeyDetails): boolean => spec === 'SYMMETRIC_DEFAULT';
 
 export function TryKey({ details: key }: { details: KeyDetails }) {
-  const [context, as, algorithm] = [useField(), useField(), useField(key.algorithms[0])];
+  const [context, as, algorithm] = [useField(), useField(), useChoice(key.algorithms[0])];
   const suggestions = usePrincipals(key.account);
   const trial = TRIALS[key.usage];
   if (!trial) return <NoTrial usage={key.usage} />;
@@ -67,7 +74,7 @@ export function TryKey({ details: key }: { details: KeyDetails }) {
           <Choice label="Algorithm" choices={key.algorithms} {...algorithm} />
         )}
       </div>
-      <RoundTrip trial={trial} request={request} />
+      <RoundTrip trial={trial} request={request} isEnabled={key.state === 'Enabled'} />
     </Panel>
   );
 }
@@ -75,9 +82,11 @@ export function TryKey({ details: key }: { details: KeyDetails }) {
 interface RoundTripProps {
   readonly trial: Trial;
   readonly request: (action: string, fields: object) => Action<Result>;
+  readonly isEnabled: boolean;
 }
 
-function RoundTrip({ trial: [forward, backward, inputName, outputName], request }: RoundTripProps) {
+function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
+  const [forward, backward, inputName, outputName] = trial;
   const [input, output] = [useUnsavedField('Hello, Keyspan'), useField()];
   const [outcome, setOutcome] = useState<{ readonly command: string; readonly text: string }>();
   const message = { [inputName]: toBase64(input.value) };
@@ -110,7 +119,6 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
         <ActionButton
           class="primary"
           action={request(forward, message)}
-          onStart={() => output.onInput('')}
           onDone={(result) => output.onInput(result[outputName] ?? '')}
         >
           {forward}
@@ -123,9 +131,11 @@ function RoundTrip({ trial: [forward, backward, inputName, outputName], request 
         >
           {backward}
         </ActionButton>
-        {/* an outcome is shown only while the inputs are those that produced it */}
+        {/* an outcome is shown only while the same request would produce it */}
         <span role="status">
-          {outcome?.command === check.command && <Mark tone="yes">{outcome.text}</Mark>}
+          {isEnabled && outcome?.command === check.command && (
+            <Mark tone="yes">{outcome.text}</Mark>
+          )}
         </span>
       </FormButtons>
     </>

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { ActionForm } from '../components/action-button.js';
-import { Choice, TextField, useField } from '../components/fields.js';
+import { Choice, TextField, useChoice, useField } from '../components/fields.js';
 import { Empty, Panel } from '../components/layout.js';
 import { defineAction } from '../state/actions.js';
 import { cloudhsmCli, explainMtls, type HsmUser } from '../state/callers.js';
@@ -20,14 +20,11 @@ export const login = signal<Login>();
 
 export function UserLogin() {
   const active = clusters.value.filter(({ state }) => isUsable(state)).map(({ id }) => id);
-  const [clusterField, name, password] = [
-    useField(params.value['cluster']),
-    useField(),
-    useField(),
-  ];
-  const cluster = active.find((id) => id === clusterField.value) ?? active[0];
-  const { data } = useQuery('UserReport', cluster === undefined ? undefined : { cluster });
-  if (cluster === undefined) return <NoActiveCluster />;
+  const clusterField = useChoice(params.value['cluster'] || active[0]);
+  const [name, password] = [useField(), useField()];
+  const cluster = clusterField.value;
+  const { data } = useQuery('UserReport', active.includes(cluster) ? { cluster } : undefined);
+  if (active.length === 0) return <NoActiveCluster />;
   const names = data?.users
     ?.filter(({ role }) => role === 'crypto-user')
     .map(({ username }) => username);
@@ -50,8 +47,8 @@ export function UserLogin() {
           <Choice
             label="Cluster"
             choices={active.map((id) => [id, nameCluster(id)])}
+            whyNot="is not active"
             {...clusterField}
-            value={cluster}
           />
           <TextField label="User" required suggestions={names ?? []} {...name} />
           <TextField label="Password" required type="password" {...password} />

@@ -80,6 +80,13 @@ export function offer({ command }: Action): void {
   if (shownCommand.value?.command !== command) shownCommand.value = { command, phase: 'offered' };
 }
 
+/** Takes back the bar's "Done" if it is about an action, or steps that end with it. */
+export function markFailed({ command }: Action): void {
+  const shown = shownCommand.peek();
+  if (shown?.phase !== 'done' || !shown.command.endsWith(command)) return;
+  shownCommand.value = { ...shown, phase: 'failed' };
+}
+
 /** Runs an action, and reports its progress in the command bar. */
 export async function perform<T>(
   { command, run }: Action<T>,

@@ -25,16 +25,20 @@ export function callerAt({ account, region }: Place, as = ''): Caller {
   return { as: as.trim() || root, region: region === own?.region ? undefined : region };
 }
 
-/** @param command by default `keyspan call` with the same parameters */
+/**
+ * @param options.replaces the stored text that the request replaces. Any other makes it fail
+ * @param command by default `keyspan call` with the same parameters
+ */
 export const kmsAction = <T>(
   action: string,
   params: object,
-  caller: Caller,
+  { replaces, ...caller }: Caller & { readonly replaces?: string | undefined },
   command = sh`keyspan call ${action} ${JSON.stringify(params)}`,
 ): Action<T> =>
   defineAction(command + formatOptions({ ...caller }), 'KmsCall', {
     action,
     params,
+    replaces,
     ...caller,
   }) as Action<T>;
 

@@ -28,6 +28,12 @@ export function keepDraft(name: string, text: string): void {
   else sessionStorage.setItem(`draft ${name}`, text);
 }
 
+export const readJsonDraft = <T>(name: string): T | undefined =>
+  (JSON.parse(readDraft(name) ?? 'null') as T | null) ?? undefined;
+
+export const keepJsonDraft = (name: string, value: object | undefined): void =>
+  value ? keepDraft(name, JSON.stringify(value)) : forgetDraft(name);
+
 /** Call this when a form has been sent. Its fields name their drafts in an attribute. */
 export function forgetDraftsOf(form: HTMLElement): void {
   for (const field of form.querySelectorAll<HTMLElement>('[data-draft]')) {

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import type { CliUser } from '../../../protocol/hsm/session-results.js';
 import type { UserReport } from '../../../protocol/console/user-views.js';
 import { ActionForm } from '../components/action-button.js';
-import { Choice, TextField, useField, useUnsavedField } from '../components/fields.js';
+import { Choice, TextField, useChoice, useField, useUnsavedField } from '../components/fields.js';
 import { Panel } from '../components/layout.js';
 import { explainMtls } from '../state/callers.js';
 import { blameFields, type Action } from '../state/actions.js';
@@ -64,7 +64,7 @@ export function ChangePassword({ target, ...props }: FormProps & { target: CliUs
         change={(admin) =>
           changeUser('change-password', admin, { ...target, password: password.value })
         }
-        onDone={() => password.onInput('')}
+        onDone={password.reset}
       >
         <NewPasswordField label="New password" {...password} />
       </AdminForm>
@@ -97,12 +97,12 @@ interface AdminFormProps extends FormProps {
 
 /** A form for a change that an admin makes, who is logged in only while it runs. */
 function AdminForm({ cluster, report, change, blocked, children, ...form }: AdminFormProps) {
-  const [name, password] = [useField('admin'), useField()];
-  const admins = (report.users ?? []).filter(
-    ({ role, locked }) => role === 'admin' && locked !== 'true',
-  );
-  const admin = admins.find(({ username }) => username === name.value) ?? admins[0];
-  const username = admin?.username ?? name.value;
+  const admins = (report.users ?? []).filter(({ role }) => role === 'admin');
+  const unlocked = admins.filter(({ locked }) => locked !== 'true').map((one) => one.username);
+  const name = useChoice(unlocked.includes('admin') ? 'admin' : unlocked[0]);
+  const password = useField();
+  const username = name.value;
+  const admin = admins.find((one) => one.username === username);
   const approvals = Math.max(...(report.quorum ?? []).map(({ value }) => value.user));
   return (
     <ActionForm
@@ -118,12 +118,12 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
     >
       <div class="fields">
         {children}
-        {(admins.length > 1 || username !== 'admin') && (
+        {(admins.length > 1 || admin?.username !== 'admin') && (
           <Choice
             label="Admin"
-            choices={admins.map((one) => one.username)}
+            choices={unlocked}
+            whyNot={admin ? 'is locked after too many wrong passwords' : 'no longer exists'}
             {...name}
-            value={username}
           />
         )}
         <TextField label={ADMIN_PASSWORD} type="password" required {...password} />

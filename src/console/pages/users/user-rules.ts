@@ -9,7 +9,8 @@ export const checkUserName = (name: string): string | false =>
   (/\W/.test(name) || name.length > NAME_MAX) &&
   `A name has up to ${NAME_MAX} characters: the letters A to Z and a to z, digits and _.`;
 
-export const checkNewPassword = (password: string): string | false =>
-  password !== '' &&
-  (password.length < MIN || password.length > MAX) &&
-  `A password has ${MIN} to ${MAX} characters.`;
+export function checkNewPassword(password: string): string | false {
+  if (password.includes(':')) return 'A password cannot have a colon.';
+  const fits = password === '' || (password.length >= MIN && password.length <= MAX);
+  return !fits && `A password has ${MIN} to ${MAX} characters.`;
+}
