@@ -38,7 +38,8 @@ export function useEdit(key: KeyDetails | undefined, field: 'policy' | 'descript
   if (latest.current.key !== key) latest.current = { key };
   const stored = latest.current.written ?? key?.[field] ?? '';
   const saved = key && field === 'policy' ? indentPolicy(stored) : stored;
-  const kept = readJsonDraft<Draft>(name);
+  const readKept = () => readJsonDraft(name) as Draft | undefined;
+  const kept = readKept();
   const draft = kept?.text === saved ? undefined : kept;
   const { base = stored, text = saved } = draft ?? {};
   const keep = (changed: Draft | undefined): void => {
@@ -49,7 +50,7 @@ export function useEdit(key: KeyDetails | undefined, field: 'policy' | 'descript
   };
   const noteSaved = (): void => {
     if (latest.current.key?.arn === key?.arn) latest.current.written = text;
-    const typed = readJsonDraft<Draft>(name)?.text ?? text;
+    const typed = readKept()?.text ?? text;
     keep(typed === text ? undefined : { base: text, text: typed });
   };
   return {

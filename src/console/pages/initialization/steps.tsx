@@ -56,7 +56,7 @@ function countDone(
 export function Steps({ cluster }: { cluster: Cluster | undefined }) {
   const [identity, setIdentity] = useState<CertificateReport>();
   const draft = `certificates of ${cluster?.id}`;
-  const [claim, setClaim] = useState(() => readJsonDraft<SignedCsr>(draft));
+  const [claim, setClaim] = useState(() => readJsonDraft(draft) as SignedCsr | undefined);
   const isVerified = identity?.checks.every(({ passed }) => passed) ?? false;
   const isInitialized = countDone(cluster, { isVerified, isSigned: true }) > 4;
   const inspection = useQuery(

@@ -28,8 +28,8 @@ export function keepDraft(name: string, text: string): void {
   else sessionStorage.setItem(`draft ${name}`, text);
 }
 
-export const readJsonDraft = <T>(name: string): T | undefined =>
-  (JSON.parse(readDraft(name) ?? 'null') as T | null) ?? undefined;
+export const readJsonDraft = (name: string): unknown =>
+  JSON.parse(readDraft(name) ?? 'null') ?? undefined;
 
 export const keepJsonDraft = (name: string, value: object | undefined): void =>
   value ? keepDraft(name, JSON.stringify(value)) : forgetDraft(name);

@@ -19,7 +19,7 @@ describe.each([
       editors.map((text, index) =>
         save(text, 'first', [at.kms, another][index % daemons]).then(
           () => 'saved',
-          ({ code }) => code,
+          ({ code }: { code: string }) => code,
         ),
       ),
     );
