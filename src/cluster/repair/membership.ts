@@ -11,6 +11,7 @@ import type { Condition } from '../../core/tasks/condition.js';
 import type { KeyedQueue } from '../../core/tasks/keyed-queue.js';
 import { TaskQueue } from '../../core/tasks/queue.js';
 
+import { KEY_COPIES } from '../../protocol/cloudhsm/removal-rules.js';
 import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import type { ClusterState } from '../keys/cluster-state.js';
 import type { ClusterRecord, HsmRecord } from '../records/cluster.js';
@@ -52,9 +53,6 @@ export interface NewHsm extends Disposable {
   /** committed together with the record */
   readonly part: CommitPart;
 }
-
-/** how many HSMs must have a new key, provided that the cluster has that many */
-const AVAILABILITY = 2;
 
 /**
  * Changes the membership of a cluster, one HSM at a time. Each change is one commit that raises the
@@ -252,7 +250,7 @@ export class Membership {
    */
   hsmActive(): void {
     const { record, log } = this.#options;
-    if (record().availability === AVAILABILITY) return;
+    if (record().availability === KEY_COPIES) return;
     this.#turns
       .run(() => this.#raiseAvailability())
       .catch((err: unknown) => log.warn({ err }, 'one copy of a new key still counts as enough'));
@@ -437,8 +435,8 @@ export class Membership {
   async #raiseAvailability(): Promise<void> {
     const { clusterRecords, record, applyChange: adopt, members } = this.#options;
     const serving = members().filter(({ channel }) => channel);
-    if (record().availability === AVAILABILITY || serving.length < AVAILABILITY) return;
-    const raise = (now: ClusterRecord): ClusterRecord => ({ ...now, availability: AVAILABILITY });
+    if (record().availability === KEY_COPIES || serving.length < KEY_COPIES) return;
+    const raise = (now: ClusterRecord): ClusterRecord => ({ ...now, availability: KEY_COPIES });
     adopt({ record: await clusterRecords.changeCluster(raise) });
   }
 }

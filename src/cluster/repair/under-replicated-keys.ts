@@ -1,4 +1,5 @@
 import type { HsmKeyId } from '../../core/ids.js';
+import { countNeededCopies } from '../../protocol/cloudhsm/removal-rules.js';
 import { countCopies, type Member } from '../records/member.js';
 
 /** An HSM that stays in the cluster when another one leaves. */
@@ -16,8 +17,7 @@ export function findUnderReplicatedKeys(
   staying: readonly StayingHsm[],
   availability: number,
 ): HsmKeyId[] {
-  // an offline HSM may lack new keys, so it does not lower the requirement
-  const needed = Math.min(availability, staying.length);
+  const needed = countNeededCopies(staying.length, availability);
   return keys.filter((key) => {
     const holders = staying.filter(({ held }) => held?.has(key));
     return countCopies(holders, staying) < needed;

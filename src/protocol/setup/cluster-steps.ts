@@ -1,6 +1,6 @@
 // Sequences of CloudHSM calls that the command line shares with the console's pages.
 import type { CloudHsmCluster, CloudHsmHsm } from '../aws/cloudhsm.js';
-import { findOnlyRevival } from './next-step.js';
+import { findDeletionObstacle } from '../cloudhsm/removal-rules.js';
 import type { BackupStatus } from '../keyspan/backup-actions.js';
 import type { HsmStatus } from '../keyspan/operator.js';
 
@@ -76,12 +76,10 @@ export async function createHsm(
 /** Deletes a cluster's HSMs and then the cluster, and waits until it is gone. */
 export async function deleteWithHsms(steps: ClusterSteps, id: string): Promise<void> {
   const { Hsms = [], State } = (await steps.describeCluster(id)) ?? {};
+  const hsms = Hsms.length > 0 ? await steps.listHsms(id) : [];
+  const obstacle = findDeletionObstacle({ id, state: State, hsms });
+  if (obstacle) throw steps.refusal(obstacle);
   // the last HSM makes the final backup, so it must be one that is in service
-  const needsBackup = Hsms.length > 0 && !State?.includes('INITIALIZE');
-  const revival = needsBackup && findOnlyRevival(await steps.listHsms(id))?.command;
-  if (revival) {
-    throw steps.refusal(`${id} needs an active HSM for its final backup. First run: ${revival}`);
-  }
   const rank = (hsm: CloudHsmHsm): number => Number(hsm.State === 'ACTIVE');
   for (const hsm of Hsms.toSorted((a, b) => rank(a) - rank(b))) await deleteHsm(steps, id, hsm);
   if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteCluster', { ClusterId: id });

@@ -4,6 +4,11 @@ import { nameCluster } from '../state/cluster-name.js';
 import { plural } from '../state/format.js';
 import { link } from '../state/route.js';
 import { changeHsm, deleteCluster, removeLastHsm } from './cluster-actions.js';
+import {
+  countNeededCopies,
+  findDeletionObstacle,
+  findRemovalObstacle,
+} from '../../../protocol/cloudhsm/removal-rules.js';
 import { isChangingType } from '../../../protocol/cloudhsm/usable-states.js';
 
 /** @returns why no HSM can be added or removed, if the cluster is migrating */
@@ -18,6 +23,7 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
       label={`Remove ${id}`}
       blocked={
         explainMigration(cluster) ||
+        findRemovalObstacle(cluster.hsms, id) ||
         (isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS.")
       }
       confirm={[`Remove ${id}?`, describeRemoval(cluster)]}
@@ -30,13 +36,15 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
 /** @returns what a deletion loses if no HSM can take the last backup */
 const warnOfOldBackup = ({ hsms }: LiveCluster): string | false =>
   hsms.every(({ state }) => state !== 'ACTIVE') &&
-  'No HSM is in service to take a last backup. A cluster that you restore later lacks all ' +
-    'changes to users since the latest one.';
+  'No HSM is in service to take a last backup, so this is refused unless an earlier one holds ' +
+    'every key. A cluster that you restore from that lacks all later changes to users.';
 
 function describeRemoval(cluster: LiveCluster): string {
   const { hsms, state } = cluster;
   if (hsms.length > 1) {
-    return 'The HSM and its token are removed, provided that the others hold every key and user.';
+    const needed = countNeededCopies(hsms.length - 1);
+    const others = needed === 1 ? 'the other HSM is' : `${needed} of the others are`;
+    return `The HSM and its token are removed if ${others} in service, with every key and user.`;
   }
   if (state !== 'ACTIVE') {
     return "The cluster's key goes with its first HSM, so the initialization starts again.";
@@ -59,7 +67,8 @@ export function DeleteCluster({ cluster }: { cluster: LiveCluster }) {
       action={deleteCluster(cluster)}
       blocked={
         explainMigration(cluster) ||
-        (state === 'DELETE_IN_PROGRESS' && 'The cluster is being deleted.')
+        (state === 'DELETE_IN_PROGRESS' && 'The cluster is being deleted.') ||
+        findDeletionObstacle(cluster)
       }
       confirm={[
         `Delete ${id}?`,
