@@ -1,7 +1,7 @@
 import { MovableClock } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockStatus } from '../protocol/clock-status.js';
 import { changeValue } from '../store/change.js';
 import {
   decodeClock,

@@ -1,5 +1,5 @@
 import type { Events } from '../audit/events.js';
-import type { ClockEffects, ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockEffects, ClockStatus } from '../protocol/clock-status.js';
 import type { OperatorHandlers } from './server.js';
 
 /** The simulated clock, which the operator can move. */

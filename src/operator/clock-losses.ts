@@ -1,8 +1,8 @@
 import type { Kms } from '../aws/kms/kms.js';
-import { simulatedMs } from '../aws/kms/records/records.js';
+import type { BackupRecord } from '../cluster/backups/backup-record.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
-import type { ClockEffects } from '../protocol/keyspan/operator.js';
+import type { ClockEffects, NamedBackup } from '../protocol/clock-status.js';
 
 interface LossParts {
   readonly kms: Kms;
@@ -20,10 +20,10 @@ export function watchLosses(parts: LossParts): (aheadMs?: number) => Promise<Clo
   const { inventory } = parts.kms;
   const startMs = parts.simulated();
   const earlierBackups = parts.backups.present();
-  const ending = inventory.listEnding().map(({ arn, goneAtMs, imported }) => ({
+  const ending = inventory.listEnding().map(({ key: { arn }, goneAtMs, expiryMs }) => ({
     name: { arn, aliases: inventory.listAliases(arn) },
     goneAtMs,
-    expiryMs: simulatedMs(imported?.nextExpiry ?? Infinity),
+    expiryMs,
   }));
   return async (aheadMs = 0) => {
     const nowMs = parts.simulated() + aheadMs;
@@ -31,6 +31,10 @@ export function watchLosses(parts: LossParts): (aheadMs?: number) => Promise<Clo
     const deleted = ending.filter(({ goneAtMs }) => isPassed(goneAtMs));
     const expired = ending.filter((key) => isPassed(key.expiryMs) && !isPassed(key.goneAtMs));
     const backups = await parts.jobs.purge.selectExpiring(earlierBackups, aheadMs);
+    const overdueBackups = parts.jobs.purge
+      .listEventualEnds(earlierBackups)
+      .filter(({ record, atMs }) => isPassed(atMs) && !backups.some(({ id }) => id === record.id))
+      .map(({ record }) => nameBackup(record));
     const due = {
       keys: deleted.map(({ name }) => name),
       materials: expired.map(({ name }) => name),
@@ -39,13 +43,21 @@ export function watchLosses(parts: LossParts): (aheadMs?: number) => Promise<Clo
     const destroyed = {
       ...(isHeld ? { keys: [], materials: [] } : due),
       backups: backups.map(({ id }) => id),
+      backupDetails: backups.map(nameBackup),
     };
     return {
       ...(hasAny(destroyed) && { destroyed }),
       ...(isHeld && hasAny(due) && { postponed: due }),
+      ...(overdueBackups.length > 0 && { overdueBackups }),
     };
   };
 }
+
+const nameBackup = ({ id, cluster, createdMs }: BackupRecord): NamedBackup => ({
+  id,
+  cluster,
+  created: new Date(createdMs).toISOString(),
+});
 
 const hasAny = (lists: Readonly<Record<string, readonly unknown[]>>): boolean =>
   Object.values(lists).some((list) => list.length > 0);

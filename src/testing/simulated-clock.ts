@@ -1,7 +1,7 @@
 import { durationMs } from '../core/text/duration.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
 import type { Home } from '../core/home-paths.js';
-import type { ClockStatus } from '../protocol/keyspan/operator.js';
+import type { ClockStatus } from '../protocol/clock-status.js';
 
 /**
  * The installation's simulated clock. Keyspan uses it for scheduled key deletion, key rotation and

@@ -1,7 +1,13 @@
 import { findHome } from '../../home/find-home.js';
 import { durationMs, durationText } from '../../core/text/duration.js';
 import { line } from '../../core/text/printable-text.js';
-import type { ClockLosses, ClockStatus } from '../../protocol/keyspan/operator.js';
+import type {
+  ClockLosses,
+  ClockStatus,
+  KeyLosses,
+  NamedBackup,
+  NamedKmsKey,
+} from '../../protocol/clock-status.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
@@ -55,16 +61,20 @@ function show(options: SharedOptions, status: ClockStatus): number {
   const code = printResult(options, status, clockText(status));
   if (status.destroyed && !options.json) note(formatLosses(status.destroyed));
   if (status.postponed && !options.json) note(formatPostponed(status.postponed));
+  if (status.overdueBackups && !options.json) note(formatOverdue(status.overdueBackups));
   return code;
 }
 
-const nameKey = ({ arn, aliases }: ClockLosses['keys'][number]): string =>
+const nameKey = ({ arn, aliases }: NamedKmsKey): string =>
   aliases.length > 0 ? `${arn} (${aliases.join(', ')})` : arn;
+
+const nameBackup = ({ id, cluster, created }: NamedBackup): string =>
+  `${id} (${cluster}, ${created})`;
 
 const list = (heading: string, names: readonly string[]): string[] =>
   names.length > 0 ? [heading, ...names.map((name) => line`  ${name}`)] : [];
 
-function formatPostponed({ keys, materials }: Omit<ClockLosses, 'backups'>): string {
+function formatPostponed({ keys, materials }: KeyLosses): string {
   return [
     ...list('These keys have reached their deletion date, and cannot be used:', keys.map(nameKey)),
     ...list('Imported material of these keys has expired:', materials.map(nameKey)),
@@ -73,11 +83,20 @@ function formatPostponed({ keys, materials }: Omit<ClockLosses, 'backups'>): str
   ].join('\n');
 }
 
-function formatLosses({ keys, materials, backups }: ClockLosses): string {
+function formatOverdue(backups: readonly NamedBackup[]): string {
+  const heading = 'These backups are past their retention, and stay only while they are needed:';
+  return [
+    ...list(heading, backups.map(nameBackup)),
+    "A cluster's latest backup is deleted as soon as an HSM takes a new one.",
+    'To keep a backup, mark it NeverExpires with ModifyBackupAttributes.',
+  ].join('\n');
+}
+
+function formatLosses({ keys, materials, backupDetails }: ClockLosses): string {
   return [
     ...list('These keys have reached their deletion date, and are deleted:', keys.map(nameKey)),
     ...list('Imported material of these keys has expired:', materials.map(nameKey)),
-    ...list('These backups have expired, and are being deleted:', backups),
+    ...list('These backups have expired, and are being deleted:', backupDetails.map(nameBackup)),
     'Moving the clock back does not undo this. To avoid it, see `keyspan clock advance --help`.',
   ].join('\n');
 }

@@ -96,10 +96,23 @@ export class BackupPurge {
    * written counts as complete.
    */
   listEnds(candidates: readonly BackupRecord[] = this.#options.backups.present()): BackupEnd[] {
-    const { clusters, rewound } = this.#options;
+    const renewed = this.#options.clusters().filter((cluster) => !findObstacle(cluster));
+    return this.#listEndsIf(candidates, renewed);
+  }
+
+  /** Like `listEnds`, but for the time when every cluster can be backed up again. */
+  listEventualEnds(candidates: readonly BackupRecord[]): BackupEnd[] {
+    return this.#listEndsIf(candidates, this.#options.clusters());
+  }
+
+  /** @param renewed the clusters that take a newer backup */
+  #listEndsIf(
+    candidates: readonly BackupRecord[],
+    renewed: readonly RunningCluster[],
+  ): BackupEnd[] {
+    const { rewound } = this.#options;
     const records = candidates.map((one) => ({ ...one, readyMs: one.readyMs ?? one.createdMs }));
-    const isRenewed = (id: ClusterId): boolean =>
-      clusters().some((cluster) => cluster.id === id && !findObstacle(cluster));
+    const isRenewed = (id: ClusterId): boolean => renewed.some((cluster) => cluster.id === id);
     const owners = [...new Set(records.map(({ cluster }) => cluster))];
     const last = owners.flatMap((id) => (isRenewed(id) ? [] : listPossiblyLatest(id, records)));
     const ends = listEnds(records, this.#getRetentionDays, rewound());

@@ -25,7 +25,8 @@ export function listDue({ kms, hsms, steady, rewound }: ViewParts): DueItem[] {
   const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > steady());
   const keys = kms.jobs.listDueKeys(LIMITS.console_due_max).flatMap((due) => describeDue(kms, due));
   const dated = [...nextBackups, ...steps].map((one) => ({ ...one, atMs: one.atMs - rewound() }));
-  const all = [...keys, ...dated, ...hsms.jobs.purge.listEnds().map(describeEnd)];
+  const backupEnds = hsms.jobs.purge.listEnds().map(describeEnd);
+  const all = [...keys, ...listWaitingPrimaries(kms), ...dated, ...backupEnds];
   return all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
 }
 
@@ -42,6 +43,16 @@ const listSteps = ({ id, record, members }: RunningCluster): DueItem[] => [
     return { atMs: hsm.leaveMs ?? hsm.readyMs ?? 0, kind: 'hsm-step', resource: hsm.id };
   }),
 ];
+
+/** The jobs learn the date of such a key only when its last replica is gone. */
+const listWaitingPrimaries = ({ inventory }: Kms): DueItem[] =>
+  inventory
+    .listEnding()
+    .filter(({ key, goneAtMs }) => key.state === 'PendingReplicaDeletion' && goneAtMs < Infinity)
+    .map(({ key: { arn }, goneAtMs }) => {
+      const [name] = inventory.listAliases(arn);
+      return { atMs: goneAtMs, kind: 'deletion', resource: arn, name };
+    });
 
 function describeDue({ inventory }: Kms, due: DueKey): DueItem[] {
   // a key that is past its deletion date cannot be found any more

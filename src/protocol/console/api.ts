@@ -8,7 +8,8 @@ import { action, returns, type JsonParams, type Results } from '../action.js';
 import type { AuditRecord } from '../audit-record.js';
 import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
 import { APPLICATION_VIEWS } from './application-views.js';
-import type { ClockEffects, OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
+import type { ClockEffects } from '../clock-status.js';
+import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
 import type { KeyStoreSummary } from '../keyspan/key-stores.js';
 import { OBJECT_VIEWS } from './object-views.js';
 import type { SEQUENCES } from './sequences.js';
@@ -24,15 +25,12 @@ export const CONSOLE_VIEWS = {
   ...APPLICATION_VIEWS,
   ...OBJECT_VIEWS,
   ...USER_VIEWS,
-  /** the newest matching records of the audit log */
+  /** the newest records of the audit log that match an `AuditFilter` */
   AuditSearch: action(
     object({
-      /** words, each of which may occur anywhere in the record */
       text: auditFilter,
-      /** an id or an ARN; or an alias, which also stands for the key that it points to now */
       key: auditFilter,
       action: auditFilter,
-      /** an ARN, or its last part, such as `role/billing`. A role stands for all its sessions */
       caller: auditFilter,
       deniedOnly: orElse(flag, false),
       errorsOnly: orElse(flag, false),

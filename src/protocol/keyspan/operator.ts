@@ -10,6 +10,7 @@ import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
 import { BACKUP_ACTIONS } from './backup-actions.js';
 import { REVIEW_ACTIONS } from '../cloudhsm/review.js';
+import type { ClockStatus } from '../clock-status.js';
 import { REPAIR_ACTIONS } from './repair-actions.js';
 import { CREDENTIAL_ACTIONS } from './credential-actions.js';
 import { PROXY_ACTIONS, XKS_ACTIONS } from './xks-actions.js';
@@ -263,36 +264,6 @@ export interface TokenSeedResult {
   readonly withOtherPin: readonly string[];
   /** the labels of the tokens that no HSM can serve; absent if there are none */
   readonly unavailable?: readonly string[];
-}
-
-/** The simulated clock, which the operator can move. */
-export interface ClockStatus {
-  /** the simulated time: ISO 8601, UTC */
-  readonly simulated: string;
-  /** the machine's time */
-  readonly real: string;
-  /** how far the simulated time is ahead of the machine's, in milliseconds */
-  readonly offsetMs: number;
-  /** only after a move of the clock that has destroyed something */
-  readonly destroyed?: ClockLosses;
-  /** what the move would have destroyed, if the store were not an old copy */
-  readonly postponed?: Omit<ClockLosses, 'backups'>;
-}
-
-export type ClockEffects = Pick<ClockStatus, 'destroyed' | 'postponed'>;
-
-export interface ClockLosses {
-  /** the KMS keys that have reached their deletion date */
-  readonly keys: readonly NamedKmsKey[];
-  /** the KMS keys of which imported material has expired */
-  readonly materials: readonly NamedKmsKey[];
-  /** the ids of the backups that have expired, or whose deletion can no longer be undone */
-  readonly backups: readonly string[];
-}
-
-interface NamedKmsKey {
-  readonly arn: string;
-  readonly aliases: readonly string[];
 }
 
 const snapshot = object({ id: text({ max: 64 }) });

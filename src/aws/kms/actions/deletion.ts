@@ -5,8 +5,8 @@ import { changeKeyPart } from '../records/due-keys.js';
 import { buildDeletionEventData } from '../key-stores/key-store-events.js';
 import { requireState } from '../keys/key.js';
 import { findKeyById } from '../keys/key-lookup.js';
-import { daysAfter } from '../keys/rotation-schedule.js';
-import { simulatedSecondsAfter, type StoredKey, type KeyRecord } from '../records/records.js';
+import { pendingDeletion } from '../keys/related-keys.js';
+import { simulatedSecondsAfter } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 
 export const DELETION_ACTIONS = {
@@ -46,35 +46,6 @@ async function scheduleKeyDeletion(
   };
   await kms.records.change(request.call, changeKeyPart(key, { ...key, ...pending }), response);
   return response;
-}
-
-type PendingDeletion = Required<Pick<KeyRecord, 'deletionDate'>> &
-  Pick<KeyRecord, 'state' | 'pendingWindowDays'>;
-
-/** @param pendingWindowDays the waiting period, which begins after the last replica's deletion */
-function pendingDeletion(
-  { replicaRegions = [] }: Pick<StoredKey, 'replicaRegions'>,
-  deletionDate: number,
-  pendingWindowDays: number,
-): PendingDeletion {
-  if (replicaRegions.length === 0) return { state: 'PendingDeletion', deletionDate };
-  return { state: 'PendingReplicaDeletion', deletionDate, pendingWindowDays };
-}
-
-/**
- * Returns a primary key's record after one of its replicas was deleted. Once the last replica is
- * gone, the primary key's own waiting period runs from the latest deletion date among the replicas.
- */
-export function withoutReplica(
-  primary: KeyRecord,
-  { region, deletionDate: replicasDate = 0 }: KeyRecord,
-): KeyRecord {
-  const replicaRegions = (primary.replicaRegions ?? []).filter((one) => one !== region);
-  if (primary.state !== 'PendingReplicaDeletion') return { ...primary, replicaRegions };
-  const { deletionDate = 0, pendingWindowDays = 0 } = primary;
-  const date = Math.max(deletionDate, daysAfter(replicasDate, pendingWindowDays));
-  const pending = pendingDeletion({ replicaRegions }, date, pendingWindowDays);
-  return { ...primary, replicaRegions, pendingWindowDays: undefined, ...pending };
 }
 
 /**

@@ -2,7 +2,6 @@ import { joinParts, type CommitPart } from '../../../core/commit.js';
 import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
-import { withoutReplica } from '../actions/deletion.js';
 import { changeKeyPart, duePath, deleteKeyPart, type DueKey } from '../records/due-keys.js';
 import { removeAlias } from '../actions/aliases.js';
 import { grantRemovals } from '../actions/grants.js';
@@ -14,7 +13,7 @@ import {
 } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 import { keyUnchanged } from '../keys/key-change.js';
-import { findPrimary, relatedKeys } from '../keys/related-keys.js';
+import { findPrimary, relatedKeys, withoutReplica } from '../keys/related-keys.js';
 import { destroyHsmKey } from '../keys/materials.js';
 import { buildDeletionEventData, listBackingKeys } from '../key-stores/key-store-events.js';
 

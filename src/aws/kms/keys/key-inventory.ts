@@ -26,6 +26,7 @@ import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
 import { isHeld, type HeldMaterial } from './materials.js';
 import { nameRequestKey } from './named-keys.js';
+import { foreseeDeletion } from './related-keys.js';
 import { findResources } from './resource-states.js';
 
 interface Place {
@@ -46,6 +47,14 @@ export interface AffectedKey {
   readonly materials: readonly HeldMaterial[];
   /** whether it has further materials */
   readonly hasOthers: boolean;
+}
+
+/** The times are simulated milliseconds, or Infinity. */
+interface EndingKey {
+  readonly key: StoredKey;
+  readonly goneAtMs: number;
+  /** when imported material expires next */
+  readonly expiryMs: number;
 }
 
 const formatDate = (seconds: number): string => new Date(simulatedMs(seconds)).toISOString();
@@ -87,13 +96,13 @@ export class KeyInventory {
     return sortRows(keys, read, order.descending, order.skip + limit).slice(order.skip);
   }
 
-  /** The keys that have a deletion date, or imported material that expires. */
-  listEnding(): StoredKey[] {
-    return this.#records
-      .allKeys()
-      .filter(
-        ({ goneAtMs, imported }) => goneAtMs < Infinity || imported?.nextExpiry !== undefined,
-      );
+  /** The keys that will be deleted, or whose imported material expires. */
+  listEnding(): EndingKey[] {
+    return this.#records.allKeys().flatMap((key) => {
+      const goneAtMs = foreseeDeletion(this.#records, key);
+      const expiryMs = simulatedMs(key.imported?.nextExpiry ?? Infinity);
+      return Math.min(goneAtMs, expiryMs) < Infinity ? { key, goneAtMs, expiryMs } : [];
+    });
   }
 
   /** The ARNs of an account's multi-Region keys, including those that are pending deletion. */

@@ -2,7 +2,8 @@ import { assert } from '../../../core/assert.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { changeKeyPart } from '../records/due-keys.js';
 import type { RecordCache } from '../cache/record-cache.js';
-import type { StoredKey, KeyRecord, SharedFields } from '../records/records.js';
+import { goneAtMs, type StoredKey, type KeyRecord, type SharedFields } from '../records/records.js';
+import { daysAfter } from './rotation-schedule.js';
 
 type KeyReader = Pick<RecordCache, 'key' | 'storedKey'>;
 
@@ -73,3 +74,42 @@ export const buildReplica = (
   pendingRotation: primary.pendingRotation,
   ...(primary.origin === 'EXTERNAL' && { imported: { isComplete: false } }),
 });
+
+type PendingDeletion = Required<Pick<KeyRecord, 'deletionDate'>> &
+  Pick<KeyRecord, 'state' | 'pendingWindowDays'>;
+
+/** @param pendingWindowDays the waiting period, which begins after the last replica's deletion */
+export function pendingDeletion(
+  { replicaRegions = [] }: Pick<StoredKey, 'replicaRegions'>,
+  deletionDate: number,
+  pendingWindowDays: number,
+): PendingDeletion {
+  if (replicaRegions.length === 0) return { state: 'PendingDeletion', deletionDate };
+  return { state: 'PendingReplicaDeletion', deletionDate, pendingWindowDays };
+}
+
+/**
+ * Returns a primary key's record after one of its replicas was deleted. Once the last replica is
+ * gone, the primary key's own waiting period runs from the latest deletion date among the replicas.
+ */
+export function withoutReplica(
+  primary: KeyRecord,
+  { region, deletionDate: replicasDate = 0 }: KeyRecord,
+): KeyRecord {
+  const replicaRegions = (primary.replicaRegions ?? []).filter((one) => one !== region);
+  if (primary.state !== 'PendingReplicaDeletion') return { ...primary, replicaRegions };
+  const { deletionDate = 0, pendingWindowDays = 0 } = primary;
+  const date = Math.max(deletionDate, daysAfter(replicasDate, pendingWindowDays));
+  const pending = pendingDeletion({ replicaRegions }, date, pendingWindowDays);
+  return { ...primary, replicaRegions, pendingWindowDays: undefined, ...pending };
+}
+
+/**
+ * When a key will be deleted, in simulated milliseconds; Infinity if never. A primary key that
+ * waits for its replicas has the date that their removal will give it.
+ */
+export function foreseeDeletion(records: KeyReader, key: StoredKey): number {
+  if (key.state !== 'PendingReplicaDeletion') return key.goneAtMs;
+  const ending = relatedKeys(records, key).filter((replica) => replica.goneAtMs < Infinity);
+  return goneAtMs(ending.reduce<KeyRecord>(withoutReplica, key));
+}

@@ -356,7 +356,7 @@ export function decodeKey(entry: Entry): StoredKey {
   };
 }
 
-function goneAtMs({ state, deletionDate, isGoing }: KeyRecord): number {
+export function goneAtMs({ state, deletionDate, isGoing }: KeyRecord): number {
   if (isGoing) return -Infinity;
   return state === 'PendingDeletion' ? simulatedMs(deletionDate ?? 0) : Infinity;
 }

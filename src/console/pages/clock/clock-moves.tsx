@@ -1,7 +1,7 @@
 // The ways to move the clock. Each one first finds out what it would destroy.
 import { signal } from '@preact/signals';
 import { sh } from '../../../core/text/shell-words.js';
-import type { ClockEffects } from '../../../protocol/keyspan/operator.js';
+import type { ClockEffects } from '../../../protocol/clock-status.js';
 import type { Question } from '../components/action-button.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { ApiError, call } from '../state/api.js';
@@ -16,6 +16,8 @@ export const lastEffects = signal<ClockEffects>();
 const UNLISTED =
   'The clock was not moved, because that would now destroy more than was listed. Try again.';
 const MOVED = 'The clock was not moved, because someone else has just moved it. Try again.';
+const UNANSWERED =
+  'The daemon did not answer, so the clock may have moved. Check the time before you try again.';
 
 const readOffset = async (): Promise<number> => (await call('ClockShow', {})).offsetMs;
 
@@ -35,7 +37,9 @@ function defineMove(move: Action<ClockEffects>, question: string, aheadMs: numbe
     if ((await readOffset()) !== offsetMs) throw new ApiError('KeyspanRefused', MOVED);
     const isListed = listLosses(await preview()).every((loss) => listed.has(loss));
     if (!isListed) throw new ApiError('KeyspanRefused', UNLISTED);
-    return await move.run();
+    return await move.run().catch((error: ApiError) => {
+      throw error.code === 'KeyspanConnection' ? new ApiError(error.code, UNANSWERED) : error;
+    });
   };
   return {
     action: { command: move.command, run },

@@ -1,80 +1,103 @@
 // What a move of the clock destroys, before and after it.
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ClockEffects, ClockLosses } from '../../../protocol/keyspan/operator.js';
+import type {
+  ClockEffects,
+  ClockLosses,
+  NamedBackup,
+  NamedKmsKey,
+} from '../../../protocol/clock-status.js';
+import { lastPart, parseArn } from '../../../core/arn.js';
 import { printableName } from '../../../core/text/printable-text.js';
 import { Notice } from '../components/layout.js';
-import { plural } from '../state/format.js';
-
-type Key = ClockLosses['keys'][number];
+import { formatDateTime, plural } from '../state/format.js';
 
 /** Identifies each loss. A key can lose its material first, and be destroyed later. */
-export const listLosses = ({ destroyed, postponed }: ClockEffects): string[] => [
+export const listLosses = ({
+  destroyed,
+  postponed,
+  overdueBackups = [],
+}: ClockEffects): string[] => [
   ...[destroyed, postponed].flatMap((losses) => [
     ...(losses?.keys ?? []).map(({ arn }) => `key ${arn}`),
     ...(losses?.materials ?? []).map(({ arn }) => `material ${arn}`),
   ]),
   ...(destroyed?.backups ?? []),
+  ...overdueBackups.map(({ id }) => `overdue ${id}`),
 ];
 
-function nameKey({ arn, aliases }: Key): string {
-  const id = arn.slice(arn.lastIndexOf('/') + 1);
-  return aliases.length > 0 ? `${aliases.map(printableName).join(', ')} (${id})` : id;
+function nameKey({ arn, aliases }: NamedKmsKey) {
+  // the regions of a multi-Region key share its id
+  const place = `${lastPart(arn)} in ${parseArn(arn)?.region}`;
+  const names = aliases.map(printableName).join(', ');
+  return <li key={arn}>{names ? `${names} (${place})` : place}</li>;
 }
 
-function LossList({ losses }: { losses: Omit<ClockLosses, 'backups'> & Partial<ClockLosses> }) {
-  const { keys, materials, backups = [] } = losses;
+const nameBackup = ({ id, cluster, created }: NamedBackup) => (
+  <li key={id}>
+    <span>{id}</span> of {cluster}, {formatDateTime(created)} UTC
+  </li>
+);
+
+function LossList({ losses }: { losses: Partial<ClockLosses> }) {
+  const { keys = [], materials = [], backupDetails = [] } = losses;
   const groups = [
-    { title: plural(keys.length, 'key'), names: keys.map(nameKey) },
+    { title: plural(keys.length, 'key'), items: keys.map(nameKey) },
     {
       title: `The imported material of ${plural(materials.length, 'key')}`,
-      names: materials.map(nameKey),
+      items: materials.map(nameKey),
     },
-    { title: plural(backups.length, 'backup'), names: backups },
-  ].filter(({ names }) => names.length > 0);
+    { title: plural(backupDetails.length, 'backup'), items: backupDetails.map(nameBackup) },
+  ].filter(({ items }) => items.length > 0);
   return (
     // it may scroll, so the keyboard must be able to reach it
     <div class="losses" tabIndex={0} role="group" aria-label="Losses">
-      {groups.map(({ title, names }) => (
+      {groups.map(({ title, items }) => (
         <div key={title}>
           <strong>{title}</strong>
-          <ul class="mono">
-            {names.map((name) => (
-              <li key={name}>{name}</li>
-            ))}
-          </ul>
+          <ul class="mono">{items}</ul>
         </div>
       ))}
     </div>
   );
 }
 
-const Postponed = ({ losses }: { losses: ClockEffects['postponed'] }) =>
-  losses ? (
-    <>
-      <p>The store is an old copy, so these are only unusable. Adopting it destroys them:</p>
-      <LossList losses={losses} />
-    </>
-  ) : null;
-
-export const LossesAhead = ({ effects: { destroyed, postponed } }: { effects: ClockEffects }) => (
+/** What is destroyed later, unless someone prevents it. */
+const Endangered = ({ effects: { postponed, overdueBackups } }: { effects: ClockEffects }) => (
   <>
-    <p>To keep a key, cancel its deletion first. To keep a backup, use the button on its page.</p>
-    {destroyed && <p>This destroys the following, and a reset does not bring them back:</p>}
-    {destroyed && <LossList losses={destroyed} />}
-    <Postponed losses={postponed} />
+    {postponed && (
+      <p>The store is an old copy, so these are only unusable. Adopting it destroys them:</p>
+    )}
+    {postponed && <LossList losses={postponed} />}
+    {overdueBackups && (
+      <p>
+        After the move, these backups are past their retention, and stay only while they are needed.
+        A cluster's latest backup is deleted as soon as an HSM takes a new one:
+      </p>
+    )}
+    {overdueBackups && <LossList losses={{ backupDetails: overdueBackups }} />}
   </>
 );
 
-export function LossesBehind({ effects: { destroyed, postponed } }: { effects: ClockEffects }) {
+export const LossesAhead = ({ effects }: { effects: ClockEffects }) => (
+  <>
+    <p>To keep a key, cancel its deletion first. To keep a backup, use the button on its page.</p>
+    {effects.destroyed && <p>This destroys the following, and a reset does not bring them back:</p>}
+    {effects.destroyed && <LossList losses={effects.destroyed} />}
+    <Endangered effects={effects} />
+  </>
+);
+
+export function LossesBehind({ effects }: { effects: ClockEffects }) {
+  const { destroyed } = effects;
   const notice = useRef<HTMLDivElement>(null);
   // the button may have been far down the list
   useLayoutEffect(() => void notice.current?.scrollIntoView({ block: 'nearest' }), []);
   return (
     <div ref={notice} class="clock-outcome">
-      <Notice tone={(destroyed ?? postponed) ? 'warn' : 'ok'} role="status">
+      <Notice tone={listLosses(effects).length > 0 ? 'warn' : 'ok'} role="status">
         <p>The clock was moved. {destroyed ? 'That has destroyed:' : 'Nothing was destroyed.'}</p>
         {destroyed && <LossList losses={destroyed} />}
-        <Postponed losses={postponed} />
+        <Endangered effects={effects} />
       </Notice>
     </div>
   );
