@@ -67,8 +67,10 @@ export class WebConsole implements AsyncDisposable {
     const views: ViewHandlers = {
       ...serviceViews,
       ...applicationViews(parts),
-      AuditSearch: (search) =>
-        searchAudit(parts.config.home.audit, search, (arn) => parts.kms.inventory.listAliases(arn)),
+      AuditSearch: (search) => {
+        const aliasTargets = search.key ? parts.kms.inventory.listAliasTargets(search.key) : [];
+        return searchAudit(parts.config.home.audit, { ...search, aliasTargets });
+      },
     };
     this.#actions = listPageActions({ operator, views, events, pressed, status: parts.status });
   }

@@ -12,12 +12,14 @@ interface UserIdentity {
 const keepTexts = (values: readonly unknown[]): string[] =>
   values.filter((value) => typeof value === 'string');
 
+const KEY_PARAMETERS = ['keyId', 'targetKeyId', 'sourceKeyId', 'destinationKeyId', 'aliasName'];
+
 /** Lists the resources that a record mentions. */
 export function listResourceNames(record: AuditRecord): string[] {
   const { resources, requestParameters, resource, target, key } = record;
-  const { keyId, targetKeyId, aliasName } = (requestParameters ?? {}) as AuditRecord;
+  const given = KEY_PARAMETERS.map((name) => (requestParameters as AuditRecord | null)?.[name]);
   const listed = Array.isArray(resources) ? resources.map((one: AuditRecord) => one['ARN']) : [];
-  return keepTexts([...listed, keyId, targetKeyId, aliasName, resource, target, key]);
+  return keepTexts([...listed, ...given, resource, target, key]);
 }
 
 /** Lists the caller, and then its role if the caller is a session. */

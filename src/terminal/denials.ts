@@ -21,8 +21,6 @@ export interface DeniedEntry {
 const getCode = ({ errorCode, code = errorCode }: DeniedEntry): string =>
   typeof code === 'string' ? code : '';
 
-export const isFailure = (entry: DeniedEntry): boolean => getCode(entry) !== '';
-
 export const isDenied = (entry: DeniedEntry): boolean => mentionsDenial(getCode(entry));
 
 /**

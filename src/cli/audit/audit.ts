@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { SEAL_START, type ChainHead } from '../../core/audit-seal.js';
+import type { ChainHead } from '../../core/audit-seal.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -15,24 +15,19 @@ import { integer } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
 import { verifyChain, type ChainReport } from './audit-chain.js';
 import { parseEntry, formatAuditLine } from '../../terminal/audit-line.js';
-import { explainEntry, isDenied, isFailure } from '../../terminal/denials.js';
-import { listResourceNames } from '../../protocol/audit-record.js';
-import { mentionsDenial } from '../../protocol/aws/denial-codes.js';
-import { listKeyNames } from './key-names.js';
+import { explainEntry } from '../../terminal/denials.js';
+import { matchLines } from '../../protocol/audit-filter.js';
+import { findAliasTargets } from './key-names.js';
 import { isLostEnd } from './lost-end.js';
 import { OtherMachines } from './other-machines.js';
 
 const POLL_MS = 200;
-/** Spares parsing the lines that cannot be failures. */
-const ERROR_FIELD = /"(?:errorCode|code)":/;
 
 const POWER_FAILURE_NOTE =
   'A power failure can cause this, because the log is not flushed to the disk.\n' +
   'If the machine did not lose power or crash, someone may have cut off the log.';
 
 const UNRESPONSIVE_NOTE = 'The daemon does not respond, so its newest lines may be missing.';
-
-const EVENT_FIELDS = ['eventName', 'event', 'action'];
 
 export function define(program: Command): void {
   const audit = program.add('audit', "the daemon's audit log");
@@ -130,8 +125,10 @@ export interface TailOptions extends SharedOptions {
   readonly event?: string;
   /** part of a key's ARN, id or alias */
   readonly key?: string;
-  /** `key`, and the ARN of the key if that is an alias */
-  readonly keyNames?: readonly string[] | undefined;
+}
+
+interface Selection extends TailOptions {
+  readonly isWanted: (line: string) => boolean;
 }
 
 /**
@@ -141,10 +138,10 @@ export interface TailOptions extends SharedOptions {
 async function tailAudit(given: TailOptions): Promise<number> {
   const home = findHome(given.home);
   if (!(await awaitAuditLog(home))) note(UNRESPONSIVE_NOTE);
-  const options = {
-    ...given,
-    keyNames: given.key === undefined ? undefined : await listKeyNames(home, given.key),
-  };
+  const { key, event, denied: deniedOnly, errors: errorsOnly } = given;
+  const aliasTargets = key === undefined ? [] : await findAliasTargets(home, key);
+  const isWanted = matchLines({ key, aliasTargets, event, deniedOnly, errorsOnly });
+  const options = { ...given, isWanted };
   const { own, follower } = await readEnd(home, options);
   const others = new OtherMachines(home);
   const last = await addOthers(own, others, options);
@@ -154,7 +151,7 @@ async function tailAudit(given: TailOptions): Promise<number> {
   if (!options.follow) return EXIT.ok;
   for (; ; await pause(POLL_MS)) {
     const added: string[] = [];
-    for await (const line of follower.read()) if (isWanted(line, options)) added.push(line);
+    for await (const line of follower.read()) if (isWanted(line)) added.push(line);
     const all = await addOthers(added, others, { ...options, lines: Infinity });
     for (const line of all) show(line, options);
   }
@@ -163,14 +160,14 @@ async function tailAudit(given: TailOptions): Promise<number> {
 /** Reads backward until it has enough lines. The follower continues after the last of them. */
 async function readEnd(
   home: Home,
-  options: TailOptions,
+  options: Selection,
 ): Promise<{ own: string[]; follower: LogFollower }> {
   const paths = listAuditPaths(home.audit);
   await using log = await LogFiles.open(paths);
   if (!log.exists) throw noLog(home);
   const own: string[] = [];
   for await (const { lines: batch } of log.read(log.size, 'backward')) {
-    own.push(...batch.map(({ bytes }) => bytes.toString()).filter((one) => isWanted(one, options)));
+    own.push(...batch.map(({ bytes }) => bytes.toString()).filter(options.isWanted));
     if (own.length >= options.lines) break;
   }
   const follower = new LogFollower(paths, log.toPosition(log.size));
@@ -181,30 +178,14 @@ async function readEnd(
 async function addOthers(
   own: string[],
   others: OtherMachines,
-  options: TailOptions,
+  options: Selection,
 ): Promise<string[]> {
   const found = (await others.read()).map((chunk) => {
-    const lines = chunk.text
-      .split('\n')
-      .filter((line) => isWanted(line, options))
-      .slice(-options.lines);
+    const lines = chunk.text.split('\n').filter(options.isWanted).slice(-options.lines);
     if (chunk.isCut && lines.length < options.lines) others.noteCut(chunk);
     return [chunk.machine, lines] as const;
   });
   return others.merge(own, found).slice(-options.lines);
-}
-
-/** Whether a line passes the filters. Seals are shown only if requested by event name. */
-function isWanted(line: string, { event, keyNames, denied, errors }: TailOptions): boolean {
-  if (line === '' || (line.startsWith(SEAL_START) && event !== 'audit.seal')) return false;
-  const namesKey = (text: string): boolean => keyNames?.some((name) => text.includes(name)) ?? true;
-  if (!namesKey(line)) return false;
-  if (denied && !(mentionsDenial(line) && isDenied(parseEntry(line) ?? {}))) return false;
-  if (errors && !(ERROR_FIELD.test(line) && isFailure(parseEntry(line) ?? {}))) return false;
-  if (event === undefined && !keyNames) return true;
-  const entry = parseEntry(line) ?? {};
-  if (event !== undefined && !EVENT_FIELDS.some((name) => entry[name] === event)) return false;
-  return !keyNames || listResourceNames(entry).some(namesKey);
 }
 
 function show(line: string, { json, denied, errors }: TailOptions): void {

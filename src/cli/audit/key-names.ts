@@ -4,19 +4,25 @@ import { LogFiles } from '../../core/logs/log-files.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
 import type { Home } from '../../core/home-paths.js';
 import { callOperator } from '../../installation/operator-client.js';
+import { selectAliasTargets, toAlias } from '../../protocol/audit-filter.js';
 import { listResourceNames } from '../../protocol/audit-record.js';
+import type { NamedKey } from '../../protocol/keyspan/key-actions.js';
 import { parseEntry } from '../../terminal/audit-line.js';
 
-/** Adds the key behind an alias, because most applications name a key by its id or ARN. */
-export async function listKeyNames(home: Home, given: string): Promise<string[]> {
-  const alias = /^(?:alias\/|arn:)/.test(given) ? given : `alias/${given}`;
-  if (isKmsKeyId(given) || !alias.includes('alias/')) return [given];
-  const arn = await callOperator(home, 'KeyShow', { key: alias }).then(
-    (key) => key.arn,
-    // the daemon has stopped, the alias was deleted, or it is in another region
-    () => findLatestTarget(home, alias),
-  );
-  return arn === undefined ? [given] : [given, arn];
+/** Finds the keys behind an alias, because most applications name a key by its id or ARN. */
+export async function findAliasTargets(home: Home, given: string): Promise<string[]> {
+  const alias = toAlias(given);
+  if (isKmsKeyId(given) || !alias.includes('alias/')) return [];
+  const present = selectAliasTargets(alias, await listKeys(home, alias).catch(() => []));
+  if (present.length > 0) return present;
+  // the daemon has stopped, or the alias was deleted
+  const latest = await findLatestTarget(home, alias);
+  return latest === undefined ? [] : [latest];
+}
+
+async function listKeys(home: Home, search: string, after?: string): Promise<NamedKey[]> {
+  const { keys, next } = await callOperator(home, 'KeyList', { search, after });
+  return next === undefined ? [...keys] : [...keys, ...(await listKeys(home, search, next))];
 }
 
 async function findLatestTarget(home: Home, alias: string): Promise<string | undefined> {

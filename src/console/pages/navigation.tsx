@@ -29,7 +29,10 @@ const CLUSTER_PARAMETERS: Readonly<Record<string, string>> = {
 };
 
 /** What was typed on the pages whose fields are in the address. */
-const typed = new Map<string, typeof params.value>([['access', {}]]);
+const typed = new Map<string, typeof params.value>([
+  ['access', {}],
+  ['audit', {}],
+]);
 effect(() => {
   if (typed.has(currentPage.value)) typed.set(currentPage.value, params.value);
 });

@@ -1,9 +1,9 @@
 import { LogFiles } from '../../core/logs/log-files.js';
 import { LIMITS } from '../../core/limits.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
+import { matchLines, parseRecord, type AuditFilter } from '../../protocol/audit-filter.js';
 import type { AuditRecord } from '../../protocol/audit-record.js';
 import type { AuditPage } from '../../protocol/console/api.js';
-import { selectRecords, type AuditSearch, type ListAliases } from './audit-filter.js';
 
 const SEQUENCE = '"sequence":';
 
@@ -13,10 +13,9 @@ const SEQUENCE = '"sequence":';
  */
 export async function searchAudit(
   directory: string,
-  search: AuditSearch,
-  listAliases: ListAliases,
+  search: AuditFilter & { readonly after?: number | undefined },
 ): Promise<AuditPage> {
-  const parseIfWanted = selectRecords(search, listAliases);
+  const isWanted = matchLines(search);
   const { after = 0 } = search;
   const records: AuditRecord[] = [];
   let [newest, oldest] = [0, 0];
@@ -28,7 +27,7 @@ export async function searchAudit(
       newest = Math.max(newest, sequence);
       if (sequence <= after) return { records, newest, unsearched: 0 };
       oldest = sequence;
-      const record = parseIfWanted(line);
+      const record = isWanted(line) && parseRecord(line);
       if (record && records.push(record) === LIMITS.console_audit_lines_max) {
         return { records, newest, unsearched: oldest - after - 1 };
       }

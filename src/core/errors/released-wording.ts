@@ -61,13 +61,6 @@ export function readMissingKey(message: string): string | undefined {
   return key ?? alias;
 }
 
-/** Reads the permission from S3's message about a denial, in an audit record. */
-export function readS3Denial(message: string): Record<'action' | 'resource', string | undefined> {
-  const pattern = /perform: (s3:\w+) on resource: "(.+?)" (?:because|with)/s;
-  const [, action, resource] = pattern.exec(message) ?? [];
-  return { action, resource };
-}
-
 /** Splits the reason for a denial in an audit record before each statement or grant. */
 export const splitAtStatements = (reason: string): string[] =>
   reason.split(/(?<=\.) (?=Statement \d|Grant [\da-f]{64})/);

@@ -89,9 +89,21 @@ export interface PolicyFix {
   };
 }
 
+/** The first permission that a denied request lacks. */
+export interface DeniedPermission {
+  /** for example `kms:ReEncryptTo` */
+  readonly action: string;
+  /** an ARN, or `*` */
+  readonly resource: string;
+  /** the request's values of the condition keys that say how it reached the resource */
+  readonly conditions: Readonly<Record<string, readonly string[]>>;
+}
+
 /** Why a request was denied. Audit records have it in `additionalEventData.denial`. */
 export interface DenialExplanation {
   readonly reason: string;
+  /** absent if no policy decided, for a resource that has no ARN yet, and in 0.16.0 and earlier */
+  readonly permission?: DeniedPermission;
   /** present if `reason` quotes the values of conditions, which may be secrets */
   readonly reasonWithoutValues?: string;
   /** together they allow the request; empty if no statement can */

@@ -70,7 +70,7 @@ export interface RecordSummary extends Pick<OwnRecord, 'record'> {
     readonly remarks: readonly string[];
   }[];
   readonly isTruncated: boolean;
-  /** those of the record, in words */
+  /** those of the record, in words; with `hasSeen`, only those that are not in `obstacle` */
   readonly gaps: readonly string[];
   readonly failures: readonly string[];
   /** whether the record has more than set-up */

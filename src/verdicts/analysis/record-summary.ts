@@ -8,7 +8,7 @@ import {
   findEvidence,
   formatFailures,
 } from './evidence.js';
-import { describeFatalGaps, describeGap, joinWaits } from './record-text.js';
+import { describeFatalGaps, describeGap, isFatal, joinWaits } from './record-text.js';
 import { listPolicyRemarks, listUsedPolicies, NOT_PROVED } from './used-policies.js';
 
 function describePolicies(permissions: OwnRecord['permissions']): RecordSummary['policies'] {
@@ -23,11 +23,14 @@ function describePolicies(permissions: OwnRecord['permissions']): RecordSummary[
 export function summarize({ record, permissions }: OwnRecord): RecordSummary {
   const { calls, requests, running } = record;
   const { hasCalls, hasRequests } = findEvidence(record);
+  const hasSeen = hasCalls || hasRequests;
+  // once an application has been seen, the page shows the fatal gaps as the obstacle
+  const gaps = record.gaps.filter((gap) => !(hasSeen && isFatal(gap)));
   return {
     record: { ...record, requests: addAuthenticationFaults(requests) },
-    gaps: joinWaits(record.gaps).map(describeGap),
+    gaps: joinWaits(gaps).map(describeGap),
     failures: formatFailures(requests),
-    hasSeen: hasCalls || hasRequests,
+    hasSeen,
     obstacle:
       describeFatalGaps(record) ??
       explainMissingEvidence(record, {}) ??

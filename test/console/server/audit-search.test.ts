@@ -24,7 +24,7 @@ function writeLog(): string {
 }
 
 async function search(wanted: object) {
-  const { records, ...rest } = await searchAudit(writeLog(), { ...ALL, ...wanted }, () => []);
+  const { records, ...rest } = await searchAudit(writeLog(), { ...ALL, ...wanted });
   return { found: records.map(({ sequence }) => sequence), ...rest };
 }
 

@@ -117,6 +117,8 @@ export function authorizeKey<A extends KmsAction>(
   }
   notePredecessor(request, access, tokens);
   requireKnownTokens(kms, request);
+  // the audit record names both keys, although the second one is never reached
+  if (next) request.key = next.key.arn;
   const later = next && {
     ...access,
     ...next,

@@ -1,4 +1,4 @@
-import { isAccount, parseArn, rootArn } from '../../../core/arn.js';
+import { aliasArn, isAccount, parseArn, rootArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import { formatDenial } from '../../../auth/policies/denial.js';
 import { explain, type Explanation } from '../../../auth/policies/explain.js';
@@ -23,7 +23,7 @@ import { KMS_PERMISSIONS, listRemarks, parseDraftPolicy } from './policy-remarks
 import { findAction, simulatedChecks } from './simulation.js';
 import { getDeclaration } from '../action-table.js';
 import { findStateRefusal } from '../keys/key.js';
-import { describeAccountLimit, findKey, type FoundKey } from '../keys/key-lookup.js';
+import { describeAccountLimit, findKey, isAlias, type FoundKey } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import type { ActionRules, KmsCaller, KmsContext } from '../requests/request.js';
 
@@ -41,8 +41,9 @@ export async function explainAccess(
   requireExplainable(question);
   const { key: given } = question;
   const caller = { ...asking, region: parseArn(given ?? '')?.region ?? asking.region };
-  const found = given === undefined ? undefined : findAnyKey(kms, caller, given);
-  const simulated = await simulatedChecks(kms, { question, caller, found });
+  const newAlias = findNewAlias(kms, question, caller);
+  const found = given === undefined || newAlias ? undefined : findAnyKey(kms, caller, given);
+  const simulated = await simulatedChecks(kms, { question, caller, found, newAlias });
   const { keyPolicy: policy } = question;
   const draft = policy === undefined ? undefined : { policy, document: parseDraftPolicy(policy) };
   const checks = draft ? withKeyPolicy(simulated, draft) : simulated;
@@ -53,10 +54,25 @@ export async function explainAccess(
   const owner = key && parsePrincipal(rootArn(key.account));
   return {
     ...shown,
+    ...(shown.allowed && newAlias && { reason: `${shown.reason}. ${KEY_UNCHECKED}` }),
     ...(!shown.allowed && { denial: shown.denial ?? explainChecks(checks) }),
     stateRefusal: key && findStateRefusal(key, getDeclaration(findAction(question.action))),
     remarks: draft && owner && listRemarks(kms.identities, owner, draft.document),
   };
+}
+
+const KEY_UNCHECKED = 'A new alias also needs this permission on its key, which was not checked';
+
+/** @returns the alias's ARN, if the question is about creating one that does not exist yet */
+function findNewAlias(
+  { records }: KmsContext,
+  { action, key = '', keyPolicy }: PolicyQuestion,
+  { principal, region }: KmsCaller,
+): string | undefined {
+  if (action !== 'kms:CreateAlias' || !isAlias(key) || keyPolicy !== undefined) return undefined;
+  const { account = principal.account, resource: name = key } = parseArn(key) ?? {};
+  const isNew = account === principal.account && !records.alias(account, region, name);
+  return isNew ? aliasArn(region, account, name) : undefined;
 }
 
 function withKeyPolicy(

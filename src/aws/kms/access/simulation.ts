@@ -19,6 +19,8 @@ export interface Simulation {
   readonly caller: KmsCaller;
   /** absent for permissions without a key */
   readonly found: FoundKey | undefined;
+  /** the ARN of an alias that is yet to be created, and so has no key */
+  readonly newAlias?: string | undefined;
 }
 
 /**
@@ -44,9 +46,10 @@ export async function simulatedChecks(
 
 async function runToAuthorization(
   kms: KmsContext,
-  { question, caller, found }: Simulation,
+  { question, caller, found, newAlias }: Simulation,
 ): Promise<readonly KeyAuthorization[]> {
   const action = findAction(question.action);
+  if (newAlias !== undefined) return aliasChecks(kms, { caller, action }, newAlias, []);
   if (found && isAliasAction(action)) {
     const { alias, key } = found;
     const arn = alias === undefined ? undefined : aliasArn(key.region, key.account, alias);

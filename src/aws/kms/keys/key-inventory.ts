@@ -8,6 +8,7 @@ import type { KmsKeyId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { sortRows, toSearchable } from '../../../core/text/list-order.js';
 import { parsePrincipal } from '../../../auth/principal.js';
+import { selectAliasTargets } from '../../../protocol/audit-filter.js';
 import {
   toKeyReference,
   type KEY_ACTIONS,
@@ -117,6 +118,15 @@ export class KeyInventory {
   listAliases(arn: string): string[] {
     const key = this.findByArn(arn);
     return key ? this.#records.findAliases(key).map(({ name }) => name) : [];
+  }
+
+  /** The ARNs of the keys that an alias points to, in any account and region that it fits. */
+  listAliasTargets(alias: string): string[] {
+    const keys = this.#records.allKeys().map((key) => ({
+      arn: key.arn,
+      aliases: this.#records.findAliases(key).map(({ name }) => name),
+    }));
+    return selectAliasTargets(alias, keys);
   }
 
   nameKey(request: KmsArguments, nameUnaliased: NameUnaliased): KmsKeyName | undefined {

@@ -98,7 +98,10 @@ function Records({ rows, hasOlder, onOpen }: RecordsProps) {
           below={below}
         />
       ) : (
-        <Empty title="No record matches">Matching records appear here as they are written.</Empty>
+        <Empty title="No record matches">
+          The name of an action or a caller must be whole. Matching records appear here as they are
+          written.
+        </Empty>
       )}
     </Panel>
   );

@@ -1,11 +1,11 @@
 import { shortenArn } from '../../../core/arn.js';
-import { readS3Denial } from '../../../core/errors/released-wording.js';
 import {
   listActionNames,
   listCallerNames,
   readErrorCode,
   type AuditRecord,
 } from '../../../protocol/audit-record.js';
+import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { link } from '../state/route.js';
 
 /** A record in the words of the table. */
@@ -27,24 +27,27 @@ export interface AuditRow {
   readonly record: AuditRecord;
 }
 
+type Pairs = Readonly<Record<string, string | readonly string[]>>;
+
 /** The fields that are read from a record in CloudTrail's format. */
 interface CallRecord {
   readonly eventTime: string;
   readonly eventSource: string;
-  readonly eventName: string;
   readonly userIdentity: { readonly arn?: string };
   readonly resources?: readonly { readonly ARN: string }[];
   readonly requestParameters?: {
     readonly keyId?: string;
     readonly customKeyStoreId?: string;
-    readonly encryptionContext?: Readonly<Record<string, string>>;
+    readonly encryptionContext?: Pairs;
+    readonly sourceEncryptionContext?: Pairs;
+    readonly destinationEncryptionContext?: Pairs;
   } | null;
   readonly errorCode?: string;
   readonly errorMessage?: string;
   readonly additionalEventData?: {
     readonly hsm?: string;
     readonly reason?: string;
-    readonly denial?: { readonly reason: string };
+    readonly denial?: DenialExplanation;
     readonly awsWouldRefuse?: readonly { readonly subject: string }[];
   };
 }
@@ -63,21 +66,33 @@ export const toRow = (record: AuditRecord): AuditRow => ({
     : describeEvent(record)),
 });
 
-/** Returns the address at which the Access page asks what a denied request asked. */
+const formatPairs = (pairs: Pairs = {}): string =>
+  Object.entries(pairs)
+    .flatMap(([name, values]) => [values].flat().map((value) => `${name}=${value}`))
+    .join('\n');
+
+function findContext({ requestParameters }: CallRecord, permission: string): Pairs | undefined {
+  if (permission === 'kms:ReEncryptFrom') return requestParameters?.sourceEncryptionContext;
+  if (permission === 'kms:ReEncryptTo') return requestParameters?.destinationEncryptionContext;
+  return requestParameters?.encryptionContext;
+}
+
+/** Returns the address at which the Access page asks for the permission that was denied. */
 function linkToExplanation(call: CallRecord): string | undefined {
-  if (call.errorCode !== 'AccessDenied') return undefined;
-  const principal = call.userIdentity.arn;
-  if (!call.eventSource.startsWith('kms.')) {
-    // S3's permissions are not named after its operations, but the message has the permission
-    const { action, resource } = readS3Denial(call.errorMessage ?? '');
-    return action && link('access', { principal, action, resource });
-  }
-  const pairs = Object.entries(call.requestParameters?.encryptionContext ?? {});
+  const permission = call.additionalEventData?.denial?.permission;
+  if (call.errorCode !== 'AccessDenied' || !permission) return undefined;
+  const { action, resource, conditions } = permission;
+  const [service] = action.split(':');
+  // a call that S3 makes to KMS has a record of its own, with its encryption context
+  if (call.eventSource !== `${service}.amazonaws.com`) return undefined;
+  const question = { principal: call.userIdentity.arn, action };
+  if (service === 's3') return link('access', { ...question, resource });
+  if (service !== 'kms') return undefined;
   return link('access', {
-    principal,
-    action: `kms:${call.eventName.replace(/^ReEncrypt$/, 'ReEncryptFrom')}`,
-    key: call.resources?.[0]?.ARN,
-    context: pairs.map((pair) => pair.join('=')).join('\n'),
+    ...question,
+    key: resource === '*' ? undefined : resource,
+    context: formatPairs(findContext(call, action)),
+    conditions: formatPairs(conditions),
   });
 }
 

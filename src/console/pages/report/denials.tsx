@@ -18,12 +18,19 @@ export const Denials = ({ denials }: { denials: readonly Denial[] }) => (
   </Panel>
 );
 
+/** The audit log has no name for the caller of an unsigned request. */
+const toSearched = (caller: string): string => (caller.startsWith('arn:') ? caller : 'unknown');
+
 const DenialItem = ({ action, caller, resource, reason, remedy, count }: Denial) => (
   <li class="stack">
     <div class="row">
       <h3>{action}</h3>
       <span class="muted">{plural(count, 'time')}</span>
-      <a href={link('audit', { action, key: resource, denied: 'only' })}>Show the requests</a>
+      <a
+        href={link('audit', { action, caller: toSearched(caller), key: resource, denied: 'only' })}
+      >
+        Show the requests
+      </a>
     </div>
     <Details
       items={[

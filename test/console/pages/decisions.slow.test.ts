@@ -1,0 +1,130 @@
+// @module-tag chrome
+// The pages show what the daemon's rules decide, and do not work it out again.
+import { expect, test } from 'vitest';
+import { ConsoleSuite } from '../../support/daemon/console-suite.js';
+
+const suite = new ConsoleSuite();
+const ACCOUNT = '123456789012';
+const ORDERS = '00000000-6c0e-4a7d-9b35-e81f02c4d6a0';
+
+const command = (action: string, params: object, options = ''): string =>
+  `keyspan call ${action} '${JSON.stringify(params)}' ${options}`;
+const dialog = () => suite.tab.page.getByRole('dialog');
+const readColumn = (position: number): Promise<string[]> =>
+  suite.tab.page.locator(`tbody td:nth-child(${position}):not(.spanning)`).allInnerTexts();
+
+async function createKeyThatDenies(Action: string): Promise<{ KeyId: string; Arn: string }> {
+  const Statement = [
+    { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' },
+    { Effect: 'Deny', Principal: '*', Action, Resource: '*' },
+  ];
+  const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+  return (await suite.scene.json(command('CreateKey', { Policy }))).KeyMetadata;
+}
+
+async function explain(action: string): Promise<void> {
+  const { tab } = suite;
+  await tab.go(`audit?denied=only&action=${action}`);
+  await tab.page.getByRole('button', { name: new RegExp(`\\d ${action}$`) }).click();
+  await suite.link('Explain and fix it').click();
+}
+
+test('a denial leads to the permission and the key that it lacks', async () => {
+  const { tab, scene } = suite;
+  const { Arn } = await createKeyThatDenies('kms:ReEncryptTo');
+  const encrypt = command('Encrypt', { KeyId: ORDERS, Plaintext: 'aGk=' });
+  const { CiphertextBlob } = await scene.json(encrypt);
+  const alias = { AliasName: 'alias/new', TargetKeyId: ORDERS };
+  await suite.run(`! ${command('ReEncrypt', { CiphertextBlob, DestinationKeyId: Arn })}
+    ! ${command('CreateAlias', alias, '--as role/billing')}`);
+
+  await explain('ReEncrypt');
+  await expect.poll(() => tab.field('Action').inputValue()).toBe('kms:ReEncryptTo');
+  expect(await tab.field('Key').inputValue()).toBe(Arn);
+  await tab.sees(/^Denied$/, tab.panel('Decision'));
+  await explain('CreateAlias');
+  await tab.sees(/^Denied$/, tab.panel('Decision'));
+  await tab.sees(/"Resource": "\S+:alias\/new"/, tab.panel('Decision'));
+});
+
+test("the audit log finds an alias's key as the command does, and keeps its filter", async () => {
+  const { tab, scene } = suite;
+  const { region } = await scene.json('keyspan status --json');
+  const alias = `arn:aws:kms:${region}:${ACCOUNT}:alias/orders`;
+  await scene.run(command('DescribeKey', { KeyId: ORDERS }));
+  const printed = await scene.run(`keyspan audit tail -n 100 --key ${alias}`);
+  expect(printed).toContain('DescribeKey');
+  await tab.go('audit');
+  await tab.field('Key').fill(alias);
+  await expect.poll(() => readColumn(3)).toHaveLength(printed.trim().split('\n').length);
+  await suite.link('Faults').click();
+  await suite.link('Audit log').click();
+  await expect.poll(() => tab.field('Key').inputValue()).toBe(alias);
+});
+
+test("the report leads to one caller's denials", async () => {
+  const { tab, scene } = suite;
+  const { KeyId } = await createKeyThatDenies('kms:Encrypt');
+  const encrypt = command('Encrypt', { KeyId, Plaintext: 'aGk=' });
+  await scene.run(`! ${encrypt}\n! ${encrypt} --as role/billing`);
+  await tab.go('report');
+  const rows = tab.panel('Denied by a policy').getByRole('listitem').filter({ hasText: KeyId });
+  await expect.poll(() => rows.count()).toBe(2);
+  await rows.last().getByRole('link').click();
+  await tab.sees('Encrypt', tab.panel('Records'));
+  expect(await readColumn(2)).toEqual([expect.stringContaining('role/billing')]);
+});
+
+test('the clock lists a primary key that follows its replica', async () => {
+  const { tab, scene } = suite;
+  const { KeyMetadata } = await scene.json(command('CreateKey', { MultiRegion: true }));
+  const { KeyId, Arn } = KeyMetadata;
+  const schedule = (PendingWindowInDays: number, options?: string): string =>
+    command('ScheduleKeyDeletion', { KeyId, PendingWindowInDays }, options);
+  await suite.run(`${command('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' })}
+    ${schedule(7, '--region eu-west-1')}
+    ${schedule(30)}`);
+  const expected = ['eu-west-1', Arn.split(':')[3]].map((region) => `${KeyId} in ${region}`).sort();
+  await tab.go('clock');
+  await tab.field('Amount').fill('40');
+  await tab.button('Advance the clock').click();
+  await tab.sees(KeyId, dialog());
+  expect((await dialog().getByRole('listitem').allInnerTexts()).sort()).toEqual(expected);
+  expect(await tab.page.getByRole('cell', { name: 'Key is destroyed', exact: true }).count()).toBe(
+    2,
+  );
+
+  // the daemon moves the clock, but its answer is lost
+  await tab.page.route('**/ClockAdvance', async (route) => {
+    await route.fetch();
+    await route.abort();
+  });
+  await dialog().getByRole('button', { name: 'Advance' }).click();
+  await tab.sees('the clock may have moved');
+  await tab.page.unroute('**/ClockAdvance');
+  expect(tab.problems.splice(0).join()).toMatch(/^$|ERR_FAILED/);
+  expect(await scene.run('keyspan key list')).not.toContain(KeyId);
+});
+
+test('a cluster without HSMs in service cannot be deleted, and its backup ages', async () => {
+  const { tab, scene } = suite;
+  const { id } = await scene.json('keyspan cluster create --initialize --hsms 1 --json');
+  const { clusters } = await scene.json('keyspan status --json');
+  const hsm = clusters.find((other) => other.id === id).hsms[0].id;
+  await suite.run(`keyspan backup create --cluster ${id}; keyspan hsm kill ${hsm}`);
+  await tab.go(`cluster?id=${id}`);
+  await tab.button(`Start ${hsm}`).waitFor();
+  expect(await tab.button('Delete cluster').getAttribute('aria-description')).toContain(
+    `First run: keyspan hsm start ${hsm}`,
+  );
+
+  await tab.go('clock');
+  await tab.field('Amount').fill('200');
+  await tab.button('Advance the clock').click();
+  await tab.sees('past their retention', dialog());
+  await tab.sees(new RegExp(`of ${id}, \\d{4}-`), dialog());
+  await tab.expectAccessible();
+  await dialog().getByRole('button', { name: 'Cancel' }).click();
+  const said = await scene.run('keyspan clock advance 200d 2>&1');
+  expect(said).toMatch(new RegExp(`past their retention.*\\n  backup-\\w+ \\(${id}, \\d{4}-`));
+});
