@@ -22,7 +22,7 @@ function mayStayAlone(staying: Hsms): boolean {
     machine: undefined,
     held: state === 'ACTIVE' ? new Set([KEY]) : undefined,
   }));
-  return findUnderReplicatedKeys([KEY], held as never, KEY_COPIES).length === 0;
+  return findUnderReplicatedKeys([KEY], held, KEY_COPIES).length === 0;
 }
 
 test('an HSM has an obstacle if and only if the daemon would keep it', () => {
