@@ -53,8 +53,8 @@ test("a refusal is marked if it may be another worker's", async () => {
 test('a test fails if its made-up credentials bypass its own account', async () => {
   const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };
   const madeUp = new KMS({ ...keyspan.aws, credentials });
-  const own = await keyspan.beginTest('own');
   await madeUp.listAliases({});
+  const own = await keyspan.beginTest('own');
   await new KMS((await own.account()).aws).listKeys({});
   await new KMS(own.aws).listKeys({});
   expect(await own.refusals()).toBe('');
