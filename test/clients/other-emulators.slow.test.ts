@@ -112,6 +112,7 @@ test(
       ...DIRECT,
       KEYSPAN_HSMS: '1',
       PYTHONPATH: packageFile('kits/python/src'),
+      PYTHONDONTWRITEBYTECODE: '1',
       PYTEST_PLUGINS: 'keyspan.plugin',
     };
     const output = await shell.run(script, env);

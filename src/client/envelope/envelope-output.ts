@@ -93,7 +93,8 @@ class Output extends Readable implements AsyncGenerator<Chunk> {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     // a later read fails, because the output has not ended
-    void this.#stop(error ?? closedEarly()).then(() => done(error));
+    void this.#stop(error ?? closedEarly());
+    done(error);
   }
 
   #close(): Promise<unknown> {
