@@ -87,6 +87,7 @@ find_tagged() {
       and ($subnets == "" or ([.SubnetMapping[]] | sort) == ([$subnets | splits(" +")] | sort))
     )) | max_by(.CreateTimestamp).ClusterId // ""'
 }
+suspect_old_cli() { [[ $(find_result 1) != refused ]] || echo ' If the AWS CLI does not know the option --mode, it is too old.'; }
 # create_tagged PURPOSE TAGS MODE OPTION…: prints the id of a new cluster in SUBNETS
 create_tagged() {
   local subnets tags
@@ -94,6 +95,6 @@ create_tagged() {
   # AWS sets its own tags, and refuses them in a request.
   tags=$(jq -c --arg key "$TAG" --arg purpose "$1" \
     'map(select(.Key != $key and (.Key | startswith("aws:") | not)) | .Value //= "") + [{Key: $key, Value: $purpose}]' <<< "$2")
-  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$3" --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:4}" ||
-    fail 'Could not create the cluster. If the AWS CLI does not know the option --mode, it is too old.'
+  query Cluster.ClusterId cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$3" --subnet-ids "${subnets[@]}" --tag-list "$tags" "${@:4}" \
+    2> "$WORK/errors" || fail "$(< "$WORK/errors")" "Could not create the cluster.$(suspect_old_cli)"
 }

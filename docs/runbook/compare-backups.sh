@@ -1,4 +1,4 @@
-# The backups that may have missing material.
+# The backups that may have missing material. Those of recover's temporary clusters are left out: they have only what their source had.
 
 # Writes $WORK/creation-dates, $WORK/all-clusters and $WORK/all-backups. It fails if a request does, but does not end the script.
 read_history() (
@@ -24,8 +24,9 @@ find_backups() {
           | [$id, (.Value | capture("\\A(replaces|recovers) (?<id>.+)").id)]),
         [$new, $old]
       ] as $links
+    | [$clusters[], $backups[] | select(any(.TagList[]?; .Key == "key-store-runbook" and (.Value | startswith("recovers ")))).ClusterId] as $temporary
     | def grow: . as $known | ([.[], ($links[] | select(. - $known != .)[] | strings)] | unique) | if . == $known then . else grow end;
-      ([$new] | grow) as $related
+      (([$new] | grow) - ($temporary - [$old])) as $related
     | [$backups[] | select(.ClusterId != $new and .BackupId != $target.SourceBackupId and ([.ClusterId] - $related == []))
       | select(.BackupState != "DELETED" and (.CreateTimestamp | seconds) >= ($dates | map(seconds) | min))]
     | group_by(.ClusterId) | map(sort_by(.CreateTimestamp)) | sort_by(.[-1].CreateTimestamp) | reverse[]

@@ -10,7 +10,7 @@ is_wanted() {
 }
 # note_lack LINE…: for the message of the stop. Repeating the stage would not help, and retire refuses while a key does not work.
 note_lack() {
-  printf '%s\n' "$@" "Try another BACKUP. $CLONE is still being billed. To delete it, run these commands, the second when its HSM is gone:" \
+  printf '%s\n' "$@" "If another BACKUP may have it, try that. $CLONE is still being billed. To delete it, run these, the second when its HSM is gone:" \
     "  ${PROFILE}aws cloudhsmv2 delete-hsm --region $AWS_REGION --cluster-id $CLONE --hsm-id $(on "$CLONE" field '.Hsms[0].HsmId')" \
     "  ${PROFILE}aws cloudhsmv2 delete-cluster --region $AWS_REGION --cluster-id $CLONE" > "$WORK/next"
 }

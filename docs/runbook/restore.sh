@@ -43,10 +43,10 @@ restore_like_cluster() {
     echo "An earlier run has created $RESTORED."
   else
     if [[ -z $BACKUP ]] && is_gone && [[ $(newest_backup BackupId clusterIds="$CLUSTER") == None ]]; then
-      fail "There is no cluster $CLUSTER in $AWS_REGION, and no backup of it. Correct the id, or name a backup in BACKUP."
+      fail "There is no cluster $CLUSTER in $AWS_REGION of the account $CALLER_ACCOUNT, and no backup of it. Correct these, or name a backup in BACKUP."
     fi
     [[ -n $SUBNETS ]] || SUBNETS=$(field '[.SubnetMapping[]?] | join(" ")')
-    [[ $SUBNETS == *' '* ]] || fail "The stage $STAGE needs SUBNETS, because $CLUSTER is not in $AWS_REGION, or has only one subnet."
+    [[ $SUBNETS == *' '* ]] || fail "The stage $STAGE needs SUBNETS, because $CLUSTER is not in $AWS_REGION or the account $CALLER_ACCOUNT, or has one subnet."
     [[ -n $BACKUP ]] || choose_backup
     await_backup
     step "creating a cluster from $BACKUP"
