@@ -2,12 +2,14 @@
 import {
   DAY_MS,
   findOrigin,
+  findOwner,
   formatDate,
   isCopy,
   isElsewhere,
   isReady,
   listCopies,
   listOwn,
+  listUsable,
   nameBackup,
   newestFirst,
   takenAt,
@@ -161,7 +163,7 @@ export const BACKUP_RULES = {
       const backups = evidence.need('backups');
       const used = backups.find(({ BackupId }) => BackupId === SourceBackupId);
       const original = backups.find(({ BackupId }) => BackupId === used?.SourceBackup) ?? used;
-      const ofSource = listOwn(backups, original?.SourceCluster ?? original?.ClusterId);
+      const ofSource = listOwn(backups, original && findOwner(original));
       const [newest] = ofSource;
       if (!original || !newest)
         throw new Unchecked('it needs describe-backups with the backups of the source cluster');
@@ -171,7 +173,8 @@ export const BACKUP_RULES = {
       if (newer)
         yield {
           text: `The cluster was restored from ${SourceBackupId}, but ${newer.BackupId} was newer.`,
-          repair: (plan) => restoreNewerBackup(plan, newest),
+          repair: (plan) =>
+            restoreNewerBackup(plan, listUsable(plan.given, newest.ClusterId)[0] ?? newest),
         };
     },
     caveat: describeLaterBackup,

@@ -70,6 +70,10 @@ export const isReady = ({ BackupState }: Backup): boolean => BackupState === 'RE
 export const isCopy = (backup: Backup): boolean =>
   Boolean(backup.SourceBackup ?? backup.SourceCluster);
 
+/** The cluster that has taken a backup, or the original of a copy. */
+export const findOwner = (backup: Backup): string | undefined =>
+  backup.SourceCluster ?? backup.ClusterId;
+
 /** Orders backups. On AWS it is their date, but Keyspan's clock can be moved back. */
 export const takenAt = ({ CreateTimestamp, KeyspanRewoundMs = 0 }: Backup): number =>
   CreateTimestamp + KeyspanRewoundMs;
@@ -110,6 +114,14 @@ export const listCopies = (given: Case): Backup[] =>
     .filter((backup) => isReady(backup) && isElsewhere(backup, given))
     .sort(newestFirst);
 
+/** A cluster's usable backups and their copies, newest first. Of equals, a local one is first. */
+export const listUsable = (given: Case, cluster: string | undefined): Backup[] =>
+  listDated(given)
+    .filter((backup) => isReady(backup) && findOwner(backup) === cluster)
+    .sort((a, b) => Number(isCopy(a)) - Number(isCopy(b)))
+    .sort((a, b) => Number(isElsewhere(a, given)) - Number(isElsewhere(b, given)))
+    .sort(newestFirst);
+
 interface Restore {
   readonly evidence: Evidence;
   readonly cluster: Pick<Item<'clusters'>, 'SourceBackupId'>;
@@ -121,7 +133,7 @@ export function findOrigin({ evidence, cluster: { SourceBackupId } }: Restore): 
   const source = evidence
     .listKnown('backups', (unread) => isOther(unread['BackupId'], SourceBackupId))
     .find(({ BackupId }) => BackupId === SourceBackupId);
-  return source?.SourceCluster ?? source?.ClusterId;
+  return source && findOwner(source);
 }
 
 /** Whether the HSMs disagree on any part of a value. */

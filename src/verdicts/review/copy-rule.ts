@@ -22,6 +22,7 @@ import {
   type Coverage,
   type StoreKeys,
 } from './key-coverage.js';
+import { OUTPUTS } from './outputs.js';
 import { refreshCopy } from './remedies/backups.js';
 import { guide, unlessActive, unlessTypeHasMtls, type Issue, type ReviewRule } from './rule.js';
 import { findOwnStore } from './stores.js';
@@ -78,6 +79,9 @@ function findShortfall(
   return { about: 'key store', text: `${start} is older than ${store}.` };
 }
 
+const mayHideStore = (given: Case): boolean =>
+  !findOwnStore(given) && !given.evidence.isWhole('keyStores');
+
 function* judgeCopyAge(given: Case): Iterable<Issue> {
   const keys = readStoreKeys(given);
   const best = findBestBackup(given, 'elsewhere');
@@ -88,6 +92,12 @@ function* judgeCopyAge(given: Case): Iterable<Issue> {
   const [copy] = listCopies(given);
   if (copy && !unlessAnchor(given)) yield* compareWithAnchors(given, copy);
   if (keys?.gap) throw new Unchecked(`it ${describeGap('the copy', keys.gap)}`);
+  if (mayHideStore(given)) {
+    throw new Unchecked(
+      'it cannot tell whether a key store uses the cluster without all of ' +
+        OUTPUTS.keyStores.command,
+    );
+  }
 }
 
 /** Names the keys that the copy lacks, unless a finding does. */
@@ -108,7 +118,8 @@ const unlessAnchor = (given: Case): string | false =>
   (given.evidence.find('anchors')?.length === 0 && 'there is no trust anchor to compare it with');
 
 function unlessComparable(given: Case): string | false {
-  if (findOwnStore(given) && findBestBackup(given, 'elsewhere')) return false;
+  const mayHaveKeys = findOwnStore(given) !== undefined || mayHideStore(given);
+  if (mayHaveKeys && findBestBackup(given, 'elsewhere')) return false;
   return listCopies(given).length === 0 ? 'no copy was listed' : unlessAnchor(given);
 }
 

@@ -5,23 +5,25 @@ import { count } from '../analysis/record-text.js';
 import { findCluster, traceAncestry } from './ancestry.js';
 import {
   DAY_MS,
+  findOwner,
   isElsewhere,
   isReady,
   listDated,
+  listUsable,
   takenAt,
   type Backup,
   type Case,
 } from './case.js';
 import { findOwnStore } from './stores.js';
-import { findTrial, type TriedKey } from './tried-keys.js';
+import { findTrial, isDenied, joinReasons, type TriedKey } from './tried-keys.js';
 
 export const WEEK_MS = 7 * DAY_MS;
 
 export interface StoreKeys {
   /** oldest first */
   readonly dated: readonly TriedKey[];
-  /** how many of the account's keys could not be described, and so may be in the store */
-  readonly undescribed: number;
+  /** how many of the account's keys the collector may not describe. They may be in the store */
+  readonly denied: number;
   /** why the dates cannot be compared, at least for some keys */
   readonly gap: string | undefined;
 }
@@ -41,16 +43,22 @@ export function readStoreKeys(given: Case): StoreKeys | undefined {
   const dated = described
     .filter(({ CreationDate }) => CreationDate !== undefined)
     .sort((a, b) => (a.CreationDate ?? 0) - (b.CreationDate ?? 0));
+  const undescribed = keys.filter(({ Result }) => Result === 'undescribed');
+  const failed = undescribed.filter(({ Reason }) => !isDenied(Reason));
   const findGap = (): string | undefined => {
     if (!trial || dated.length < described.length)
       return `the evidence lacks their dates. ${COLLECT_AGAIN}`;
     if (trial.listErrorCode) return `ListKeys has failed with ${trial.listErrorCode}`;
+    if (failed.length > 0) {
+      const which = `${count(failed.length, 'KMS key')} of the account (${joinReasons(failed)})`;
+      return `DescribeKey has failed for ${which}. Collect the evidence again`;
+    }
     if (keys.length > 0 && described.length === 0) return 'DescribeKey has shown none of them';
     return undefined;
   };
-  const undescribed = keys.length - described.length;
-  if (!hasClockMovedBack(given, dated)) return { dated, undescribed, gap: findGap() };
-  return { dated: [], undescribed, gap: 'some dates are in the future, so a clock has moved back' };
+  const denied = undescribed.length - failed.length;
+  if (!hasClockMovedBack(given, dated)) return { dated, denied, gap: findGap() };
+  return { dated: [], denied, gap: 'some dates are in the future, so a clock has moved back' };
 }
 
 function hasClockMovedBack({ evidence, atMs }: Case, keys: readonly TriedKey[]): boolean {
@@ -60,8 +68,6 @@ function hasClockMovedBack({ evidence, atMs }: Case, keys: readonly TriedKey[]):
     evidence.listKnown('backups', () => true).some((backup) => isFuture(backup.CreateTimestamp))
   );
 }
-
-const findOwner = (backup: Backup): string | undefined => backup.SourceCluster ?? backup.ClusterId;
 
 /** When the backup was taken from which a cluster was restored, if the evidence shows that. */
 export function findSourceTime(given: Case, cluster: string): number | undefined {
@@ -114,6 +120,24 @@ export const isOlderThan = ({ CreationDate = Infinity }: TriedKey, ms: number): 
 export const listLacking = ({ dated }: StoreKeys, untilMs: number): TriedKey[] =>
   dated.filter((key) => !isOlderThan(key, untilMs));
 
+/**
+ * Finds the usable backup, in any region, that has the most keys, if that is more than `than` has.
+ * An ancestor's backup counts only if the dates of the store's keys show that.
+ */
+export function findFullerBackup(given: Case, than: Backup | undefined): Coverage | undefined {
+  const [own] = listUsable(given, given.cluster.ClusterId);
+  const isNewer = own && (!than || takenAt(own) > takenAt(than));
+  let best = isNewer ? { backup: own, untilMs: own.CreateTimestamp } : undefined;
+  const keys = readStoreKeys(given);
+  if (!keys) return best;
+  for (const place of ['here', 'elsewhere'] as const) {
+    const other = findBestBackup(given, place);
+    const lacking = listLacking(keys, best?.untilMs ?? than?.CreateTimestamp ?? 0);
+    if (other && listLacking(keys, other.untilMs).length < lacking.length) best = other;
+  }
+  return best;
+}
+
 /** A store can have thousands of keys. */
 export function listKeyIds(keys: readonly TriedKey[]): string {
   const ids = keys.slice(0, FINDINGS_SHOWN_MAX).map(({ KeyArn }) => lastPart(KeyArn));
@@ -149,8 +173,8 @@ export function* describeDoubts(given: Case, keys: StoreKeys, best: Coverage): I
       `That may be true of ${nameKeys(copied)}.`
     );
   }
-  if (keys.undescribed > 0 && !keys.gap) {
-    const others = `${count(keys.undescribed, 'KMS key')} of the account`;
+  if (keys.denied > 0 && keys.dated.length > 0) {
+    const others = `${count(keys.denied, 'KMS key')} of the account`;
     yield `${best.backup.BackupId} was not compared with ${others} that could not be described.`;
   }
 }

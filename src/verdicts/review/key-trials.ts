@@ -7,7 +7,14 @@ import { examineFailedKey } from './remedies/failed-key.js';
 import { recoverMaterial } from './remedies/lost-material.js';
 import type { Issue } from './rule.js';
 import { findOwnStore, type Store } from './stores.js';
-import { DENIED, findTrial, isDenied, type Trial, type TriedKey } from './tried-keys.js';
+import {
+  DENIED,
+  findTrial,
+  isDenied,
+  joinReasons,
+  type Trial,
+  type TriedKey,
+} from './tried-keys.js';
 
 const MISSING_MATERIAL = {
   problem: 'The cluster lacks the material of a KMS key in its key store',
@@ -53,9 +60,6 @@ export const isLoginRefused = (given: Case, store: Store): boolean =>
 const isInconclusive = ({ Result, Reason }: TriedKey): boolean =>
   (Result === 'untried' && Reason !== 'Disabled') ||
   (Result === 'undescribed' && !isDenied(Reason));
-
-const joinReasons = (keys: readonly TriedKey[]): string =>
-  [...new Set(keys.map(({ Reason = 'no reason' }) => Reason))].join(', ');
 
 /** @throws Unchecked if the trial has not shown a key working that should work */
 export function requireTried(given: Case, store: Store): void {

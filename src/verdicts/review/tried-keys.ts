@@ -30,6 +30,9 @@ const RESULTS: readonly TriedKey['Result'][] = [
 export const DENIED = 'AccessDeniedException';
 export const isDenied = (code: string | undefined): boolean => code === DENIED;
 
+export const joinReasons = (keys: readonly TriedKey[]): string =>
+  [...new Set(keys.map(({ Reason = 'no reason' }) => Reason))].join(', ');
+
 /** A trial from before the store has moved says nothing about this cluster. */
 function findOutput<N extends 'trials' | 'collectedTrials'>(
   { evidence }: Case,

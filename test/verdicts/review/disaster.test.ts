@@ -19,6 +19,7 @@ const key = (age: number, more = {}) => ({
   ...more,
 });
 const UNDESCRIBED = { KeyArn: 'other', Result: 'undescribed', Reason: 'AccessDeniedException' };
+const THROTTLED = { KeyArn: 'slow', Result: 'undescribed', Reason: 'ThrottlingException' };
 const trial = (Keys: object[], more = {}) => [
   { CustomKeyStoreId: STORE, CloudHsmClusterId: ID, Keys, ...more },
 ];
@@ -45,6 +46,8 @@ const RESTORED = {
   [`${CLUSTER}.CreateTimestamp`]: daysAgo(50),
   'backups.Backups.1': backup('source', 60, { ClusterId: ORIGINAL }),
 };
+
+const COPY_BACK = /copy-backup-to-region --backup-id second --destination-region r-1/;
 
 const reviewWith = (changes: Changes, plan = {}) => review(changeOutputs(changes), plan);
 const findRule = ({ rules }: Review, wanted: string) => rules.find(({ id }) => id === wanted);
@@ -107,6 +110,14 @@ describe('the copy in another region', () => {
     ],
     ['has the described keys', copyOf(20), [key(30), UNDESCRIBED], 'passed', /1 KMS key of the/],
     ['lacks a described key', copyOf(20), [key(10), UNDESCRIBED], 'advice', /key-of-10/],
+    [
+      'meets a throttled key',
+      copyOf(20),
+      [key(30), UNDESCRIBED, THROTTLED],
+      'not checked',
+      /1 KMS key .*ThrottlingException.*Collect the evidence again/,
+    ],
+    ['lacks a key beside a throttled one', copyOf(20), [key(10), THROTTLED], 'advice', /key-of-10/],
     ['meets no described key', copyOf(20), [UNDESCRIBED], 'not checked', /cannot tell/],
     [
       "meets an older script's keys",
@@ -136,6 +147,21 @@ describe('the copy in another region', () => {
     expect(findRule(reviewed, 'stale-remote-backup').result).toBe('not checked');
     expect(findRule(reviewed, 'no-recent-backup').caveat).toContain('cannot tell');
     expect((await reviewWith(changes, { strict: true })).passed).toBe(false);
+  });
+
+  test.each([
+    ['missing', undefined],
+    ['incomplete', { CustomKeyStores: [], Truncated: true, NextMarker: 'more' }],
+  ])('is not checked if the list of key stores is %s', async (_, stores) => {
+    const reviewed = await reviewWith({ stores });
+    const rule = findRule(reviewed, 'stale-remote-backup');
+    expect(rule.result).toBe('not checked');
+    expect(rule.reason).toContain('cannot tell whether a key store uses the cluster');
+  });
+
+  test('needs no comparison without a key store and trust anchors', async () => {
+    const reviewed = await reviewWith({ 'stores.CustomKeyStores': [] });
+    expect(findRule(reviewed, 'stale-remote-backup').result).toBe('not applicable');
   });
 
   test('is judged as of the day on which the folder was collected', async () => {
@@ -191,6 +217,31 @@ describe('the remedy for a lost key', () => {
     expect(remedy.includes('later')).toBe(expected === 'later');
   });
 
+  test.each<[string, Changes]>([
+    [
+      'the original',
+      {
+        ...LATER,
+        'copies.Backups.1': remoteCopy(35, { ClusterId: ORIGINAL, SourceCluster: ORIGINAL }),
+        ...diagnosed(lost(55), lost(38)),
+        'backups.Backups.0.CreateTimestamp': daysAgo(1),
+      },
+    ],
+    [
+      'this cluster',
+      {
+        'backups.Backups.0.CreateTimestamp': daysAgo(1),
+        [COPY]: remoteCopy(0.2, {}),
+        ...diagnosed(lost(0.5)),
+      },
+    ],
+  ])('copies back a backup of %s that can have more of the keys', async (_, changes) => {
+    const remedy = await printRemedy({ region: { RegionClusters: [] }, ...changes });
+    expect(remedy).toContain('likeliest is second');
+    expect(remedy).toMatch(COPY_BACK);
+    expect(remedy).not.toContain('cannot have');
+  });
+
   test('says which of several keys the backup cannot have', async () => {
     const changes = { region: { RegionClusters: [] }, ...LATER, ...diagnosed(lost(55), lost(30)) };
     expect(await printRemedy(changes)).toContain('It cannot have key-of-30.');
@@ -214,6 +265,25 @@ describe('the remedy for a lost key', () => {
     });
     expect(findings[0].text).toContain(`${ORIGINAL}, which has no active HSM.`);
   });
+});
+
+test('the remedy for a lockout names a copy whose original is gone', async () => {
+  const { findings } = await reviewWith({
+    'users.data.users': [{ username: 'admin', role: 'admin', locked: 'true', mfa: [], quorum: [] }],
+    [COPY]: remoteCopy(3, { SourceBackup: 'gone' }),
+  });
+  const lockout = findings.find(({ remedy }) => remedy.includes('EARLIER_BACKUP'));
+  expect(lockout.remedy).toMatch(/second of .*copy-backup-to-region/);
+});
+
+test('a stale restore is replaced from the newest backup, even if only its copy is left', async () => {
+  const { findings } = await reviewWith({
+    ...RESTORED,
+    'backups.Backups.2': backup('later', 55, { ClusterId: ORIGINAL }),
+    'copies.Backups.1': remoteCopy(52, { ClusterId: ORIGINAL, SourceCluster: ORIGINAL }),
+  });
+  const { steps } = findings.find(({ rule }) => rule === 'stale-restore');
+  expect(JSON.stringify(steps)).toMatch(COPY_BACK);
 });
 
 describe('a cluster whose HSMs are all dead', () => {
@@ -245,12 +315,42 @@ describe('a cluster whose HSMs are all dead', () => {
   });
 
   test('names the keys that the move will miss', async () => {
-    const { findings } = await reviewWith(DEAD);
+    const { findings } = await reviewWith({ ...DEAD, ...copyOf(2) });
     expect(findings[0].remedy).toMatch(/lacks 1 KMS key: key-of-0.5\./);
   });
 
+  const NEWER_COPY = { [COPY]: remoteCopy(0.2, {}) };
+
+  test.each<[string, Changes]>([
+    ['an older local backup', {}],
+    [
+      'an older one that is pending deletion',
+      { 'backups.Backups.0.BackupState': 'PENDING_DELETION' },
+    ],
+    ['no key store', { 'stores.CustomKeyStores': [] }],
+    ['its HSMs deleted', { [`${CLUSTER}.Hsms`]: [] }],
+  ])('is restored from a newer copy, with %s', async (_, changes) => {
+    const { findings } = await reviewWith({ ...DEAD, ...NEWER_COPY, ...changes });
+    for (const way of ['steps', 'runbookSteps'] as const) {
+      const steps = JSON.stringify(findings.map((finding) => finding[way]));
+      expect(steps).toMatch(COPY_BACK);
+      expect(steps).not.toContain('give up those keys');
+    }
+  });
+
+  test('gives up only the keys that the newer copy lacks too', async () => {
+    const keys = collected([key(30), key(0.5), key(0.1)]);
+    const { findings } = await reviewWith({ ...DEAD, ...NEWER_COPY, ...keys });
+    expect(findings[0].remedy).toContain('second lacks 1 KMS key: key-of-0.1.');
+  });
+
+  test('is restored from the local backup if the copy is no newer', async () => {
+    const { findings } = await reviewWith({ ...DEAD, [COPY]: remoteCopy(1, {}) });
+    expect(JSON.stringify(findings[0])).not.toContain('copy-backup-to-region');
+  });
+
   test('differs from one without HSMs, which gets new ones', async () => {
-    const empty = { [`${CLUSTER}.Hsms`]: [] };
+    const empty = { [`${CLUSTER}.Hsms`]: [], ...copyOf(1) };
     const text = formatReview(await reviewWith({ ...DEAD, ...empty }));
     expect(text).toContain(`create-hsm --cluster-id ${ID}`);
     expect(text).not.toContain('key-store-runbook.sh');

@@ -77,7 +77,8 @@ test('--strict needs usable files, and without HSMs a copy of the last backup', 
   const idle = { ...withCluster({ Hsms: [] }), users: undefined, values: undefined };
   const copy = { ...BACKUP, BackupId: 'copy', SourceCluster: ID };
   const passes = async (files: object) =>
-    (await review({ ...idle, ...files }, { strict: true })).passed;
+    (await review({ ...idle, stores: { CustomKeyStores: [] }, ...files }, { strict: true })).passed;
+  expect(await passes({ copies: { Backups: [copy] }, stores: undefined })).toBe(false);
   expect(await passes({ copies: { Backups: [copy] } })).toBe(true);
   expect(await passes({ copies: { Backups: [{ ...copy, CreateTimestamp: 1 }] } })).toBe(false);
   expect(await passes({ copies: { Backups: [copy] }, damaged: '{' })).toBe(false);

@@ -1,5 +1,14 @@
 // Steps that take, copy and restore backups.
-import { DAY_MS, formatTime, isElsewhere, listOwn, newestFirst, type Backup } from '../case.js';
+import {
+  DAY_MS,
+  formatTime,
+  isElsewhere,
+  listDated,
+  listOwn,
+  newestFirst,
+  type Backup,
+} from '../case.js';
+import { findFullerBackup, type Coverage } from '../key-coverage.js';
 import { findRegion } from '../pages.js';
 import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
 import { DeadEnd, type Plan } from './plan.js';
@@ -42,21 +51,24 @@ export function takeBackup(plan: Plan, use?: (backup: Word) => void): Word {
 /** The backups from which a cluster without HSMs could get its keys, newest first. */
 function listCandidates({ given }: Plan): Backup[] {
   const { ClusterId, SourceBackupId } = given.cluster;
-  return given.evidence
-    .listKnown('backups')
+  return listDated(given)
     .filter((backup) => backup.ClusterId === ClusterId || backup.BackupId === SourceBackupId)
     .filter((backup) => ['READY', 'PENDING_DELETION'].includes(backup.BackupState))
     .filter((backup) => !isElsewhere(backup, given))
     .sort(newestFirst);
 }
 
+/** A backup that has more keys than the one from which the cluster's next HSM would be restored. */
+export const findBetterBackup = (plan: Plan): Coverage | undefined =>
+  findFullerBackup(plan.given, listCandidates(plan)[0]);
+
 /**
  * Makes sure that the newest backup of a cluster without active HSMs is READY.
- * @throws DeadEnd if it has none
+ * @throws DeadEnd if it has none, or if another backup has more keys
  */
 export function rescueBackup(plan: Plan): string {
   const [backup] = listCandidates(plan);
-  if (!backup) throw new DeadEnd('no-backup');
+  if (!backup || findBetterBackup(plan)) throw new DeadEnd('no-backup');
   const { BackupId, BackupState, CreateTimestamp, DeleteTimestamp } = backup;
   if (BackupState === 'READY' || !plan.begin('restore-backup')) return BackupId;
   const { retentionDays = Infinity } = plan.state;

@@ -1,6 +1,6 @@
 // One procedure repairs all that is wrong with a key store, so that it is disconnected at most
 // once, and only if it must be (KMS guide, "Troubleshooting a custom key store").
-import { findOrigin, listOwn, listZones, type Backup, type User } from '../case.js';
+import { findOrigin, listUsable, listZones, type Backup, type User } from '../case.js';
 import { listDeletedSubnets, listPublicSubnets } from '../network.js';
 import { rescueBackup } from './backups.js';
 import { fetchScript, guardMove, tryStoreKeys } from './comparison.js';
@@ -47,7 +47,7 @@ function ensurePrivate(plan: Plan): void {
 }
 
 const findNewestBackup = ({ given }: Plan, cluster: string | undefined): Backup | undefined =>
-  listOwn(given.evidence.listKnown('backups'), cluster)[0];
+  listUsable(given, cluster)[0];
 
 /** Gives this cluster the store of the cluster from whose backup it was restored. */
 function takeOverStore(plan: Plan, store: PlannedStore): void {

@@ -1,13 +1,14 @@
 // Steps that bring back the material of KMS keys. Moving the store to a backup's cluster, as AWS's
 // guide does, would lose the keys that are newer than that backup.
 import { formatStage, RECOVERY } from '../../../core/recovery/runbook.js';
-import { sh } from '../../../core/text/shell-words.js';
+import { sh, type Word } from '../../../core/text/shell-words.js';
 import { findCluster, judgeCluster, traceAncestry } from '../ancestry.js';
 import {
+  findOwner,
   formatTime,
   isCopy,
   isReady,
-  listOwn,
+  listUsable,
   newestFirst,
   type Backup,
   type Case,
@@ -15,17 +16,26 @@ import {
 import { findSourceTime, isOlderThan, listKeyIds } from '../key-coverage.js';
 import { findOwnStore } from '../stores.js';
 import { findTrial, type TriedKey } from '../tried-keys.js';
+import { fetchBackup } from './backups.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
 
-/** @returns undefined if there is none, or if this cluster was restored from it */
-function findLastBackup({ evidence, cluster }: Case, ancestor: string): Backup | undefined {
+/**
+ * An ancestor's last backup, and its last copy if that is newer or the only usable one. This
+ * cluster's source is left out.
+ */
+function listLastBackups(given: Case, ancestor: string): Backup[] {
+  const { evidence, cluster } = given;
   const [last] = evidence
     .listKnown('backups')
     .filter((backup) => backup.ClusterId === ancestor && !isCopy(backup))
     .filter((backup) => isReady(backup) || backup.BackupState === 'PENDING_DELETION')
     .sort(newestFirst);
-  return last?.BackupId === cluster.SourceBackupId ? undefined : last;
+  const backups = last && last.BackupId !== cluster.SourceBackupId ? [last] : [];
+  const [usable] = listUsable(given, ancestor);
+  if (!usable || !isCopy(usable)) return backups;
+  const isOfSource = usable.CreateTimestamp === findSourceTime(given, cluster.ClusterId);
+  return isOfSource ? backups : [...backups, usable].sort(newestFirst);
 }
 
 function listLostKeys(given: Case): TriedKey[] {
@@ -38,7 +48,7 @@ function listLostKeys(given: Case): TriedKey[] {
 function canHave(given: Case, backup: Backup, key: TriedKey): boolean {
   if (!isOlderThan(key, backup.CreateTimestamp)) return false;
   const { ClusterId, SourceBackupId, CreateTimestamp: restoredMs = Infinity } = given.cluster;
-  if (backup.ClusterId !== ClusterId || SourceBackupId === undefined) return true;
+  if (findOwner(backup) !== ClusterId || SourceBackupId === undefined) return true;
   // this cluster never got a key from between its source backup and its own creation
   const sourceMs = findSourceTime(given, ClusterId) ?? 0;
   return isOlderThan(key, sourceMs) || !isOlderThan(key, restoredMs);
@@ -61,19 +71,26 @@ function listSources(given: Case): Sources {
   const dead = ancestors.filter((id) => judgeCluster(given, id) === 'has no active HSM');
   const backups = ancestors
     .filter((id) => !clusters.includes(id))
-    .flatMap((id) => findLastBackup(given, id) ?? []);
+    .flatMap((id) => listLastBackups(given, id));
   return { lost: listLostKeys(given), clusters, dead, backups };
 }
 
 const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
   lost.some((key) => canHave(given, backup, key));
 
-/** The cluster's own backup comes last, because it helps only if the cluster once had the keys. */
+/**
+ * Chooses the backup that can have the most lost keys. Of equals, the cluster's own comes last,
+ * because it helps only if the cluster once had the keys.
+ */
 function chooseBackup(given: Case, sources: Sources): Backup | undefined {
   const { clusters, backups } = sources;
-  const ofRunning = clusters.flatMap((id) => findLastBackup(given, id) ?? []).filter(isReady);
-  const own = listOwn(given.evidence.listKnown('backups'), given.cluster.ClusterId);
-  return [...ofRunning, ...backups, ...own].find((backup) => canHelp(given, sources, backup));
+  const ofRunning = clusters.flatMap((id) => listLastBackups(given, id)).filter(isReady);
+  const own = listUsable(given, given.cluster.ClusterId);
+  const [best] = [...ofRunning, ...backups, ...own]
+    .map((backup) => ({ backup, keys: sources.lost.filter((key) => canHave(given, backup, key)) }))
+    .filter(({ keys }) => keys.length > 0)
+    .sort((a, b) => b.keys.length - a.keys.length);
+  return best?.backup;
 }
 
 const isUndated = ({ CreationDate }: TriedKey): boolean => CreationDate === undefined;
@@ -86,11 +103,12 @@ function describeBackup(given: Case, sources: Sources): string {
       ? `${need}, and so newer than the CreationDate that describe-key shows for the key.`
       : `${need}, and the evidence lists none that is likely to have it.`;
   }
-  const { BackupId, ClusterId, CreateTimestamp } = backup;
+  const { BackupId, CreateTimestamp } = backup;
   const time = formatTime(CreateTimestamp);
   const others = sources.lost.filter((key) => !isUndated(key) && !canHave(given, backup, key));
   const limit = others.length > 0 ? ` It cannot have ${listKeyIds(others)}.` : '';
-  return `${need}. The likeliest is ${BackupId}, a backup of ${ClusterId} from ${time}.${limit}`;
+  const owner = findOwner(backup);
+  return `${need}. The likeliest is ${BackupId}, a backup of ${owner} from ${time}.${limit}`;
 }
 
 const describeDead = ({ dead }: Sources): string =>
@@ -107,7 +125,7 @@ function recoverByHand(plan: Plan, sources: Sources): void {
     ...sources.clusters,
     ...sources.backups
       .filter((backup) => canHelp(plan.given, sources, backup))
-      .map(({ BackupId, ClusterId }) => `${BackupId}, the last backup of ${ClusterId}`),
+      .map((backup) => `${backup.BackupId}, the last backup of ${findOwner(backup)}`),
   ];
   const hint = places.length > 0 ? ` Begin with ${places.join(', then ')}.` : '';
   plan.add(
@@ -126,8 +144,7 @@ function recoverByHand(plan: Plan, sources: Sources): void {
   );
 }
 
-function recoverWithRunbook(plan: Plan, sources: Sources): void {
-  const backup = chooseBackup(plan.given, sources);
+function recoverWithRunbook(plan: Plan, sources: Sources, backup: Word | undefined): void {
   const running = sources.clusters.map((id) => describeRunning(plan.given, id)).join('');
   const places = describeBackup(plan.given, sources) + running + describeDead(sources);
   const choice = backup ? '' : ' Go on only if you find such a backup, and set BACKUP to its id.';
@@ -136,7 +153,7 @@ function recoverWithRunbook(plan: Plan, sources: Sources): void {
     formatStage('recover', {
       AWS_REGION: plan.region,
       CLUSTER: plan.clusterId,
-      BACKUP: backup?.BackupId ?? variable('BACKUP'),
+      BACKUP: backup ?? variable('BACKUP'),
       STORE: plan.state.store?.id,
     }),
   ]);
@@ -160,6 +177,8 @@ export function recoverMaterial(plan: Plan): void {
       doomed.map(({ BackupId }) => plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${BackupId}`)),
     );
   }
+  const chosen = chooseBackup(plan.given, sources);
+  const backup = chosen && fetchBackup(plan, chosen);
   plan.only('by hand', () => recoverByHand(plan, sources));
-  plan.only('runbook', () => recoverWithRunbook(plan, sources));
+  plan.only('runbook', () => recoverWithRunbook(plan, sources, backup));
 }

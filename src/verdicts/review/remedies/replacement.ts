@@ -1,9 +1,10 @@
 // The one procedure that replaces a cluster with a new one from a backup, and the reasons for it.
 import { sh, type Word } from '../../../core/text/shell-words.js';
-import { listCopies, listDated, type Backup } from '../case.js';
-import { listLacking, nameKeys, readStoreKeys } from '../key-coverage.js';
+import { FINDINGS_SHOWN_MAX } from '../../../protocol/review-terms.js';
+import { isElsewhere, listDated, listUsable, nameBackup, takenAt, type Backup } from '../case.js';
+import { listLacking, nameKeys, readStoreKeys, type Coverage } from '../key-coverage.js';
 import { isQuorumUnknown, needsQuorumValue, SERVICES } from './admins.js';
-import { fetchBackup, rescueBackup, takeBackup } from './backups.js';
+import { fetchBackup, findBetterBackup, rescueBackup, takeBackup } from './backups.js';
 import { compareClusters, fetchScript, guardMove, tryStoreKeys } from './comparison.js';
 import {
   disconnect,
@@ -144,22 +145,35 @@ export function restoreNewerBackup(plan: Plan, newest: Backup): void {
   replaceCluster(plan, () => fetchBackup(plan, newest));
 }
 
+/** Names the copies in other regions of which this region has no usable equal. */
+function describeOnlyCopies({ given, clusterId }: Plan): string {
+  const usable = listUsable(given, clusterId);
+  const local = new Set(usable.filter((backup) => !isElsewhere(backup, given)).map(takenAt));
+  const copies = usable.filter((backup) => !local.has(takenAt(backup)));
+  if (copies.length === 0) return '';
+  const names = copies.slice(0, FINDINGS_SHOWN_MAX).map(nameBackup).join(', ');
+  return (
+    ` Also consider the copies that only other regions have, such as ${names}. To use one, ` +
+    "bring it here with copy-backup-to-region, wait until it is READY, and take the new copy's id."
+  );
+}
+
 function recoverFromLockout(plan: Plan, reason: string): void {
   plan.add(`${reason} AWS cannot repair that. Keep this cluster, whose keys still work.`);
   const list = sh`cloudhsmv2 describe-backups --filters clusterIds=${plan.clusterId},states=READY`;
   plan.add(
     'Look up the newest backup from before this happened, and set EARLIER_BACKUP to its id. If ' +
-      "the new cluster's review reports stale-restore, accept that with --baseline.",
+      "the new cluster's review reports stale-restore, accept that with --baseline." +
+      describeOnlyCopies(plan),
     [plan.query(list, 'Backups[].[BackupId,CreateTimestamp]')],
   );
   replaceCluster(plan, () => variable('EARLIER_BACKUP'));
 }
 
 /** Names the KMS keys that a cluster without an active HSM cannot hand over. */
-function warnOfLaterKeys(plan: Plan, backup: string): void {
+function warnOfLaterKeys(plan: Plan, backup: string, untilMs: number): void {
   const keys = readStoreKeys(plan.given);
-  const listed = listDated(plan.given).find(({ BackupId }) => BackupId === backup);
-  const lacking = keys && listed ? listLacking(keys, listed.CreateTimestamp) : [];
+  const lacking = keys ? listLacking(keys, untilMs) : [];
   if (lacking.length === 0) return;
   plan.add(
     `${backup} lacks ${nameKeys(lacking)}. The key store moves only if you give up those keys, ` +
@@ -167,23 +181,32 @@ function warnOfLaterKeys(plan: Plan, backup: string): void {
   );
 }
 
+function restoreBetterBackup(plan: Plan, { backup, untilMs }: Coverage): void {
+  plan.add(`Of the listed backups, ${nameBackup(backup)} has the most keys, so restore that one.`);
+  warnOfLaterKeys(plan, backup.BackupId, untilMs);
+  replaceCluster(plan, () => fetchBackup(plan, backup));
+}
+
 function replaceDeadCluster(plan: Plan): void {
   plan.add(
     `Keep ${plan.clusterId} and its HSMs, which may hold keys that no backup has. Ask AWS's ` +
       'support whether one can recover. If you cannot wait for that, go on with a new cluster.',
   );
+  const better = findBetterBackup(plan);
+  if (better) return restoreBetterBackup(plan, better);
   const backup = rescueBackup(plan);
-  warnOfLaterKeys(plan, backup);
+  const listed = listDated(plan.given).find(({ BackupId }) => BackupId === backup);
+  if (listed) warnOfLaterKeys(plan, backup, listed.CreateTimestamp);
   replaceCluster(plan, () => backup);
 }
 
 function searchForBackup(plan: Plan): void {
-  const [copy] = listCopies(plan.given);
-  plan.add('Delete nothing. No HSM is active, and no usable backup was listed in this region.');
-  if (copy) {
-    warnOfLaterKeys(plan, copy.BackupId);
-    return replaceCluster(plan, () => fetchBackup(plan, copy));
+  const better = findBetterBackup(plan);
+  if (better) {
+    plan.add('Delete nothing. No HSM is active, and a new one would not get the latest keys.');
+    return restoreBetterBackup(plan, better);
   }
+  plan.add('Delete nothing. No HSM is active, and no usable backup was listed in this region.');
   plan.add(
     "Look for a backup in each region, including this one. If there is none, ask AWS's support.",
     [plan.aws('cloudhsmv2 describe-backups', variable('OTHER_REGION'))],
