@@ -235,8 +235,11 @@ export class DaemonFixture implements AsyncDisposable {
     body: string | Buffer,
     method = 'POST',
   ): Promise<{ status: number; body: string }> {
+    // Node states no length for a GET or DELETE, whose body would then be read as the next request.
+    const headers = { 'content-length': Buffer.byteLength(body) };
+    const socketPath = this.home.operatorSocket;
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request({ socketPath: this.home.operatorSocket, path, method, agent: false }, resolve)
+      request({ socketPath, path, method, headers, agent: false }, resolve)
         .once('error', reject)
         .end(body);
     });
