@@ -167,6 +167,10 @@ class StatementError extends KeyspanError {
 
 const QUOTED_CHARS_MAX = 200;
 
+/** Reasons reach test logs, and an object or a list may hold a condition's secret values. */
+const isQuotable = (value: unknown): boolean =>
+  value === null || (value !== undefined && typeof value !== 'object');
+
 function quote(value: unknown): string {
   const json = JSON.stringify(value);
   return json.length > QUOTED_CHARS_MAX ? `${json.slice(0, QUOTED_CHARS_MAX)}…` : json;
@@ -183,7 +187,7 @@ function inStatement(at: number, error: KeyspanError): KeyspanError {
   }
   const { code, what, value, apiMessage } = error;
   const sentence = `${place} ${what}.`;
-  const reason = value === undefined ? sentence : `${place} ${what}: ${quote(value)}.`;
+  const reason = isQuotable(value) ? `${place} ${what}: ${quote(value)}.` : sentence;
   const message = apiMessage ?? sentence;
   return reason === message ? malformed(message) : new ExplainedError(code, reason, message);
 }

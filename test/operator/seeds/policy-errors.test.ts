@@ -62,3 +62,18 @@ test("a resource outside a seed's bucket is named", async () => {
   const seed = { buckets: [{ name: 'letters', policy: makePolicy(...statements) }] };
   await expect(parseSeed(JSON.stringify(seed))).rejects.toThrow(/Statement 2 .*:leters"/);
 });
+
+const SECRET_CONDITION = { StringEquals: { 'sts:ExternalId': 'secret' } };
+
+test.each([
+  { Condition: { StringEquals: { tenant: { id: 'secret' } } } },
+  { Condition: { StringEquals: { tenant: [['secret']] } } },
+  { Sid: SECRET_CONDITION },
+  { Effect: SECRET_CONDITION },
+  { Action: ['kms:Sign', SECRET_CONDITION] },
+  { Resource: SECRET_CONDITION },
+  { Principal: { AWS: SECRET_CONDITION } },
+])('the mistake %j is named without what may be a secret', (mistake) => {
+  const parse = () => parseDraftPolicy(makePolicy({ ...key, ...mistake }));
+  expect(parse).toThrow(/^Statement 1 (?!.*secret)/);
+});
