@@ -39,3 +39,7 @@
   test: the Python kit > satisfies ruff and mypy
   failure: UP017
   upgrading: The pytest kit needs Python 3.15
+- file: test/manual/runbook/runbook.slow.test.ts
+  test: the runbook and its second day pass the check and the review, as printed
+  failure: Advice fails the review only with --production
+  upgrading: The review's last lines do not repeat the number of findings
