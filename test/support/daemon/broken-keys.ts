@@ -32,6 +32,8 @@ export function useBrokenKeys({ home, run, text, json }: ReturnType<typeof useCo
     encrypt,
     /** @returns a function that removes the new token files from an HSM */
     watchFiles: async (create: () => Promise<unknown>) => {
+      // the first automatic backup would otherwise save some of the keys that are to be lost
+      await vi.waitFor(async () => expect(await text('backup list')).toContain('READY'), PATIENT);
       const before = new Set(listObjects());
       await create();
       const added = listObjects().filter((path) => !before.has(path));
