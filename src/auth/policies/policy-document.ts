@@ -1,5 +1,5 @@
 import { isAccount, localizeArn, rootArn } from '../../core/arn.js';
-import { isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { isKeyspanError } from '../../core/errors.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
@@ -8,6 +8,16 @@ import { explainInput } from '../../core/text/input-text.js';
 import { findFormatForIam } from './condition-flaws.js';
 import { describeValue } from './condition-operators.js';
 import { readCondition, type Condition } from './condition.js';
+import {
+  describeUnknownField,
+  inStatement,
+  INVALID_PRINCIPALS,
+  invalidField,
+  invalidPrincipal,
+  invalidValue,
+  malformed,
+  StatementError,
+} from './policy-errors.js';
 import { indexStatements, type PolicyIndex } from './policy-index.js';
 import { readTemplate, removeVariables } from './policy-variables.js';
 import { isFederatedUser, readPrincipal, withoutPath } from '../principal.js';
@@ -75,18 +85,6 @@ export function checkValuesForIam({ statements }: PolicyDocument): void {
   }
 }
 
-function invalidValue(
-  { sid }: Statement,
-  number: number,
-  { operator, name }: Condition,
-  format: string,
-): KeyspanError {
-  return malformed(
-    `The condition operator ${operator} has an invalid value. In statement ${number}` +
-      `${sid ? ` (${sid})` : ''}, ${name} needs ${format}.`,
-  );
-}
-
 /**
  * AWS has enforced this since August 2025 (AWS's notice to owners of affected keys; KMS developer
  * guide, "Resource").
@@ -146,50 +144,6 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
     }
   });
   return { statements, index: indexStatements(statements) };
-}
-
-/** A fault in a statement whose number is not known yet. */
-class StatementError extends KeyspanError {
-  /** the rest of a sentence about the statement */
-  readonly what: string;
-  /** the wrong value, as the policy has it */
-  readonly value: unknown;
-  /** the message of AWS's API, if it is not that sentence */
-  readonly apiMessage: string | undefined;
-
-  constructor(what: string, value?: unknown, apiMessage?: string) {
-    super('MalformedPolicyDocumentException', `A statement ${what}.`);
-    this.what = what;
-    this.value = value;
-    this.apiMessage = apiMessage;
-  }
-}
-
-const QUOTED_CHARS_MAX = 200;
-
-/** Reasons reach test logs, and an object or a list may hold a condition's secret values. */
-const isQuotable = (value: unknown): boolean =>
-  value === null || (value !== undefined && typeof value !== 'object');
-
-function quote(value: unknown): string {
-  const json = JSON.stringify(value);
-  return json.length > QUOTED_CHARS_MAX ? `${json.slice(0, QUOTED_CHARS_MAX)}…` : json;
-}
-
-/**
- * Gives an error a reason that names the statement and the value. AWS's message stays as it is.
- * @param at the statement's index
- */
-function inStatement(at: number, error: KeyspanError): KeyspanError {
-  const place = `Statement ${at + 1}`;
-  if (!(error instanceof StatementError)) {
-    return new ExplainedError(error.code, `${place}: ${error.message}`, error.message);
-  }
-  const { code, what, value, apiMessage } = error;
-  const sentence = `${place} ${what}.`;
-  const reason = isQuotable(value) ? `${place} ${what}: ${quote(value)}.` : sentence;
-  const message = apiMessage ?? sentence;
-  return reason === message ? malformed(message) : new ExplainedError(code, reason, message);
 }
 
 /** Single-valued keys, for which ForAllValues would match requests without the key. */
@@ -453,13 +407,3 @@ function object(given: unknown, what: string): Json {
 
 const findUnknownField = (given: Json, known: ReadonlySet<string>): string | undefined =>
   Object.keys(given).find((name) => !known.has(name));
-const describeUnknownField = (name: string): string => `The policy has an unknown field: ${name}.`;
-
-export const malformed = (message: string): KeyspanError =>
-  new KeyspanError('MalformedPolicyDocumentException', message);
-const invalidField = (field: string, value: unknown, apiMessage?: string): KeyspanError =>
-  new StatementError(`has an invalid ${field}`, value, apiMessage);
-export const INVALID_PRINCIPALS =
-  'Policy contains a statement with one or more invalid principals.';
-const invalidPrincipal = (value: unknown): KeyspanError =>
-  invalidField('Principal', value, INVALID_PRINCIPALS);

@@ -2,10 +2,10 @@
 import type { Identities } from '../policies/identities.js';
 import {
   checkValuesForIam,
-  malformed,
   parsePolicy,
   type PolicyDocument,
 } from '../policies/policy-document.js';
+import { malformed } from '../policies/policy-errors.js';
 import type { RuledRequest } from '../enforcement.js';
 import { checkConditions, checkResources } from './partitions.js';
 import { checkPlaceholders } from './placeholders.js';

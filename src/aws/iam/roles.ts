@@ -11,7 +11,8 @@ import {
   unchanged,
   type RoleRecord,
 } from '../../auth/directory/principal-records.js';
-import { malformed, parsePolicy } from '../../auth/policies/policy-document.js';
+import { parsePolicy } from '../../auth/policies/policy-document.js';
+import { malformed } from '../../auth/policies/policy-errors.js';
 import { BOUNDARY, on, TAGS } from '../../auth/policies/service-authorization.js';
 import {
   bindPrincipals,

@@ -6,11 +6,11 @@ import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
 import {
   cachedPolicy,
-  INVALID_PRINCIPALS,
   parsePolicy,
   parseSeededPolicy,
   type PolicyDocument,
 } from '../../../auth/policies/policy-document.js';
+import { INVALID_PRINCIPALS } from '../../../auth/policies/policy-errors.js';
 import {
   bindPrincipals,
   listPrincipals,

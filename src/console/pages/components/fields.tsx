@@ -173,7 +173,7 @@ export function TextArea(props: FieldProps & { rows: number }) {
 interface ChoiceProps extends FieldProps {
   /** values, or values with their texts */
   readonly choices: readonly (string | readonly [string, string])[];
-  /** ends a sentence about a value that is not among them */
+  /** ends the message about a value that is not among them */
   readonly whyNot?: string;
 }
 
