@@ -1,8 +1,7 @@
 import { AuditedService, type Arrival, type FaultedRequest } from '../../audit/audited-service.js';
 import type { Events } from '../../audit/events.js';
 import type { Call } from '../../core/call.js';
-import { rootArn } from '../../core/arn.js';
-import { monotonic, type Clock } from '../../core/clock.js';
+import type { Clock } from '../../core/clock.js';
 import { pause } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
@@ -12,7 +11,6 @@ import type { VaultDirectory } from '../../core/vault.js';
 import { isKmsAction, isMutating } from '../../protocol/aws/kms.js';
 import type { Encoding } from '../codecs/parser.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
-import { parsePrincipal } from '../../auth/principal.js';
 import { principalArn, findUserId, type Identities } from '../../auth/policies/identities.js';
 import { localizeParams } from '../../auth/rules/partitions.js';
 import { retryOnConflict } from '../../store/change.js';
@@ -42,19 +40,7 @@ import type {
 import { repeatResult } from './actions/repeated-request.js';
 import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
-import { seedConflict, type KeySeed } from './seeds/key-seed.js';
-import { explainSize } from './seeds/seed-creation.js';
-import { FreedAliases, planKey, type KeyPlan } from './seeds/seed-plan.js';
-import { listRebindings, type BoundSeed } from './seeds/seed-rebinding.js';
-import {
-  requestAliasMove,
-  requestRebinding,
-  requestSeed,
-  type AliasMove,
-  type SeedOutcome,
-  type SeedProgress,
-  type SeedRequest,
-} from './seeds/seed-requests.js';
+import { KeySeeder, SEED } from './seeds/key-seeder.js';
 import { Connections, type ConnectionsOptions } from './key-store-connections.js';
 import { explainMissingCopies, toKmsError } from './requests/vault-errors.js';
 import type { StoredKeyStore } from './records/key-store-records.js';
@@ -118,9 +104,6 @@ export interface KmsMemory {
   holdAttachments<T>(restore: () => Promise<T>): Promise<T>;
 }
 
-/** The `door` label of seeded keys in audit records. */
-const SEED = 'seed';
-
 /**
  * The AWS KMS API, shared by all endpoints. Each request returns a result or an AWS error, and
  * writes one audit record.
@@ -134,6 +117,7 @@ export class Kms implements AsyncDisposable {
   /** runs scheduled key deletions and rotations, once started */
   readonly jobs: KeyJobs;
   readonly inventory: KeyInventory;
+  readonly seeder: KeySeeder;
 
   private constructor(dependencies: KmsDependencies, parts: KmsContext, jobs: KeyJobs) {
     this.#parts = parts;
@@ -170,6 +154,11 @@ export class Kms implements AsyncDisposable {
       },
     } as const;
     this.#service = new AuditedService(steps, dependencies);
+    this.seeder = new KeySeeder(parts, {
+      service: this.#service,
+      change: (request, run) => this.#change(request, run),
+      perform: (...args) => this.perform(...args),
+    });
   }
 
   /**
@@ -267,71 +256,6 @@ export class Kms implements AsyncDisposable {
     return await explainAccess(this.#parts, question, caller);
   }
 
-  /** @see planKey */
-  planSeededKey(seed: KeySeed, call: Call): KeyPlan {
-    return planKey(this.#parts, seed, call);
-  }
-
-  findFreedAliases(plans: readonly KeyPlan[]): FreedAliases {
-    return new FreedAliases(this.#parts, plans);
-  }
-
-  /**
-   * Creates a seeded key, or makes it follow its seed, acting as its account's root. A key that
-   * stays as it is gets no audit record.
-   * @throws KeyspanError with an AWS code, or KeyspanConfig if the key cannot follow
-   */
-  async seedKey(seed: KeySeed, call: Call): Promise<SeedOutcome> {
-    const actions: string[] = [];
-    for (let isDone = false; !isDone;) {
-      const { calls, isPartial } = await this.#seed(requestSeed(this.#parts, seed, call));
-      actions.push(...calls.map(({ request }) => request.action));
-      isDone = !isPartial;
-    }
-    if (actions.includes('CreateKey')) return 'made';
-    return actions.length > 0 ? 'updated' : 'present';
-  }
-
-  /**
-   * @see requestRebinding
-   * @returns what needed that
-   */
-  async rebindSeededKey(bound: BoundSeed, call: Call): Promise<string[]> {
-    const names = listRebindings(this.#parts, bound).map(({ name }) => name);
-    for (let isDone = names.length === 0; !isDone;) {
-      isDone = !(await this.#seed(requestRebinding(this.#parts, bound, call))).isPartial;
-    }
-    return names;
-  }
-
-  /** @see requestAliasMove */
-  async moveSeededAlias(move: AliasMove, call: Call): Promise<void> {
-    await this.#seed(requestAliasMove(this.#parts, move, call));
-  }
-
-  /**
-   * Creates an alias as its account's root, unless it exists.
-   * @throws the errors of CreateAlias; KeyspanConfig if it refers to another key
-   */
-  async seedAlias(
-    { name, target }: { readonly name: string; readonly target: string },
-    { account, region }: Pick<KeySeed, 'account' | 'region'>,
-    call: Call,
-  ): Promise<void> {
-    const alias = this.#parts.records.effectiveAlias(account, region, name);
-    if (alias?.target === target) return;
-    if (alias) throw seedConflict('The alias already refers to another key.');
-    const caller = { principal: parsePrincipal(rootArn(account)), region };
-    await this.perform(
-      'CreateAlias',
-      { AliasName: name, TargetKeyId: target },
-      'json',
-      caller,
-      call,
-      SEED,
-    );
-  }
-
   /** The custom key stores of all accounts and regions. */
   listKeyStores(): readonly StoredKeyStore[] {
     return this.#parts.records.keyStores();
@@ -366,23 +290,6 @@ export class Kms implements AsyncDisposable {
     await this.#parts.connections[Symbol.asyncDispose]();
     await this.#parts.usage[Symbol.asyncDispose]();
     await this.#parts.records[Symbol.asyncDispose]();
-  }
-
-  /** Makes one commit for a seed, and audits it as the requests that would have had its effect. */
-  async #seed({ request, run }: SeedRequest): Promise<SeedProgress> {
-    const beganMs = monotonic();
-    const toArrival = (made: KmsRequest): KmsArrival => {
-      const { action, caller, call } = made;
-      return { action, caller, call, door: SEED, beganMs, request: made };
-    };
-    try {
-      const progress = await this.#change(request, run).catch(explainSize);
-      for (const made of progress.calls)
-        this.#service.answered(toArrival(made.request), made.answer);
-      return progress;
-    } catch (error) {
-      throw this.#service.refused(toArrival(request), error);
-    }
   }
 
   #takeQuota({ action, caller }: KmsArrival, params: unknown): void {

@@ -26,7 +26,7 @@ import { planKeys, rebindKeys, seedAliases, seedKeys, type KeyTarget } from './s
 /** The installation that receives a seed. */
 export interface SeedTarget {
   readonly served: {
-    readonly kms: KeyTarget['kms'];
+    readonly kms: Pick<KeyTarget, 'seeder'>;
     readonly callers: Pick<Callers, 'directory'>;
     readonly s3: { load(): Promise<{ readonly context: BucketTarget['s3'] }> };
   };
@@ -178,7 +178,7 @@ const planKeysAndAliases: Planner = async (seed, { served, own, config, signal }
   }
   const listed = listSeededArns(seed.accounts);
   const { skipped } = progress;
-  const target = { kms: served.kms, usual: own ?? config, listed, signal, skipped };
+  const target = { seeder: served.kms.seeder, usual: own ?? config, listed, signal, skipped };
   const planned = planKeys(seed, target);
   return async () => {
     progress.result = { ...progress.result, ...(await seedKeys(planned, target)) };

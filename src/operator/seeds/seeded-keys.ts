@@ -9,8 +9,8 @@ import { retry } from '../../core/tasks/retry.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { SeedReport } from '../../protocol/seed-rule.js';
 import type { ListedPrincipals } from '../../auth/policies/seed-binding.js';
-import type { Kms } from '../../aws/kms/kms.js';
 import type { KeySeed } from '../../aws/kms/seeds/key-seed.js';
+import type { KeySeeder } from '../../aws/kms/seeds/key-seeder.js';
 import { leaveMovedAliases, nameEntry, type KeyPlan } from '../../aws/kms/seeds/seed-plan.js';
 import type { AliasMove } from '../../aws/kms/seeds/seed-requests.js';
 import type { AccountRegion } from './foreign-resources.js';
@@ -19,15 +19,7 @@ import { atPlace, withPlace } from './seed-errors.js';
 import type { Seed } from './seed-file.js';
 
 export interface KeyTarget {
-  readonly kms: Pick<
-    Kms,
-    | 'planSeededKey'
-    | 'findFreedAliases'
-    | 'seedKey'
-    | 'rebindSeededKey'
-    | 'moveSeededAlias'
-    | 'seedAlias'
-  >;
+  readonly seeder: KeySeeder;
   /** for a key that names no account or region */
   readonly usual: AccountRegion;
   readonly listed: ListedPrincipals;
@@ -57,7 +49,7 @@ const newCall = (): Call => ({
 /** @throws KeyspanError the error of the first key that cannot follow, identifying that key */
 export function planKeys(seed: Seed, target: KeyTarget): PlannedKeys {
   if (seed.keys.length === 0) return { entries: [], moves: [], reports: [] };
-  const { kms } = target;
+  const { seeder } = target;
   const call = newCall();
   const attempt = <T>(place: string, plan: () => T[]): T[] => {
     try {
@@ -71,11 +63,11 @@ export function planKeys(seed: Seed, target: KeyTarget): PlannedKeys {
     const { place = `keys[${at}]` } = key;
     const regional = listRegionalSeeds(key, seed, target);
     return attempt(place, () => [
-      { place, plans: regional.map((keySeed) => kms.planSeededKey(keySeed, call)) },
+      { place, plans: regional.map((keySeed) => seeder.planKey(keySeed, call)) },
     ]);
   });
   const all = entries.flatMap(({ plans }) => plans);
-  const freed = kms.findFreedAliases(all);
+  const freed = seeder.findFreedAliases(all);
   const moves = entries.flatMap(({ place, plans }) =>
     attempt(place, () => plans.flatMap((plan) => freed.findMoves(plan))).map((move) => ({
       ...move,
@@ -126,8 +118,8 @@ export async function seedKeys(
   await Promise.all(Array.from({ length }, work));
   if (failures.length > 0) throw failures[0];
   for (const move of target.signal.aborted ? [] : moves) {
-    await target.kms
-      .moveSeededAlias(move, newCall())
+    await target.seeder
+      .moveAlias(move, newCall())
       .catch((error: unknown) => skipOrThrow(error, move.place, target));
   }
   return counts;
@@ -136,13 +128,13 @@ export async function seedKeys(
 async function seedEntry(
   plans: readonly KeyPlan[],
   moves: readonly AliasMove[],
-  { kms, signal }: KeyTarget,
+  { seeder, signal }: KeyTarget,
 ): Promise<'made' | 'present'> {
   let isMade = false;
   for (const plan of plans.filter(({ isSettled }) => !isSettled)) {
     const seed = leaveMovedAliases(plan.seed, moves);
     // HSMs may be briefly unavailable while they create thousands of keys
-    const outcome = await retry(() => kms.seedKey(seed, newCall()), {
+    const outcome = await retry(() => seeder.seedKey(seed, newCall()), {
       when: (error) => hasCode(...TRANSIENT)(error) && !isPermanentLimit(error) && !signal.aborted,
       attempts: LIMITS.seed_attempts_max,
       beforeRetry: () => pause(LIMITS.seed_retry_ms),
@@ -155,13 +147,13 @@ async function seedEntry(
 /** Keys are planned before the seed's principals exist, so their plans cannot tell this. */
 export async function rebindKeys(
   { entries }: PlannedKeys,
-  { kms, listed, signal }: KeyTarget,
+  { seeder, listed, signal }: KeyTarget,
 ): Promise<SeedReport[]> {
   const reports: SeedReport[] = [];
   for (const { place, plans } of entries) {
     if (signal.aborted) break;
     for (const { seed } of plans) {
-      const changed = await atPlace(place, () => kms.rebindSeededKey({ seed, listed }, newCall()));
+      const changed = await atPlace(place, () => seeder.rebindKey({ seed, listed }, newCall()));
       reports.push({ entry: nameEntry(seed), changed });
     }
   }
@@ -171,7 +163,7 @@ export async function rebindKeys(
 /** Creates the aliases that do not come with their keys, and skips those that it cannot create. */
 export async function seedAliases({ aliases = [] }: Seed, target: KeyTarget): Promise<void> {
   for (const alias of aliases) {
-    await target.kms.seedAlias(alias, target.usual, newCall()).catch((error: unknown) => {
+    await target.seeder.seedAlias(alias, target.usual, newCall()).catch((error: unknown) => {
       if (!isKeyspanError(error)) throw error;
       target.skipped?.push(`${alias.name}: ${error.message}`);
     });

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { OperatorEvent } from '../../../src/audit/events.js';
 import { systemClock } from '../../../src/core/clock.js';
 import { KeyspanError } from '../../../src/core/errors.js';
@@ -37,16 +37,6 @@ const NONE = { roots: [], policies: [], groups: [], users: [], roles: [] };
 const buildSeed = (keys: readonly SeededKey[]): Seed => ({ accounts: NONE, keys });
 
 type Kms = SeedTarget['served']['kms'];
-
-/** The fixture's KMS, with a fault in the way of each key. */
-const interpose = ({ kms }: KmsFixture, seedKey: Kms['seedKey']): Kms => ({
-  planSeededKey: kms.planSeededKey.bind(kms),
-  findFreedAliases: kms.findFreedAliases.bind(kms),
-  moveSeededAlias: kms.moveSeededAlias.bind(kms),
-  seedAlias: kms.seedAlias.bind(kms),
-  rebindSeededKey: kms.rebindSeededKey.bind(kms),
-  seedKey,
-});
 
 /** A seed target with this KMS, and without principals unless given. */
 const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget => ({
@@ -133,14 +123,12 @@ describe('a seed', () => {
   test('stops at the first failure, and reports it', async () => {
     await using at = await KmsFixture.open();
     const asked: string[] = [];
-    const seedKey: Kms['seedKey'] = async ({ id }) => {
+    vi.spyOn(at.kms.seeder, 'seedKey').mockImplementation(async ({ id }) => {
       asked.push(id);
       await Promise.resolve();
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
-    };
-    await expect(
-      applySeed(buildSeed(many(500)), buildTarget(interpose(at, seedKey))),
-    ).rejects.toMatchObject({
+    });
+    await expect(applySeed(buildSeed(many(500)), buildTarget(at.kms))).rejects.toMatchObject({
       code: 'KeyUnavailableException',
       message: 'The seed cannot be used: keys[0]: No HSM is active.',
     });
@@ -150,12 +138,14 @@ describe('a seed', () => {
   test('is retried while HSMs are briefly unavailable', async () => {
     await using at = await KmsFixture.open();
     let refused = 0;
-    const seedKey: Kms['seedKey'] = async (seed, call) => {
+    const { seeder } = at.kms;
+    const seedKey = seeder.seedKey.bind(seeder);
+    vi.spyOn(seeder, 'seedKey').mockImplementation(async (seed, call) => {
       refused += 1;
-      if (refused > 2) return await at.kms.seedKey(seed, call);
+      if (refused > 2) return await seedKey(seed, call);
       throw new KeyspanError('KeyUnavailableException', 'No HSM is active.');
-    };
-    expect(await applySeed(buildSeed(many(3)), buildTarget(interpose(at, seedKey)))).toEqual({
+    });
+    expect(await applySeed(buildSeed(many(3)), buildTarget(at.kms))).toEqual({
       made: 3,
       present: 0,
     });

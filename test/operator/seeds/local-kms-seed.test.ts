@@ -49,7 +49,7 @@ Aliases:
 async function apply(at: Pick<KmsFixture, 'kms'>, text: string): Promise<string[]> {
   const { keys } = await parseSeed(text);
   const seeds = keys.map((key) => ({ ...key, account: ACCOUNT, region: REGION }));
-  return await Promise.all(seeds.map((seed) => at.kms.seedKey(seed, newCall())));
+  return await Promise.all(seeds.map((seed) => at.kms.seeder.seedKey(seed, newCall())));
 }
 
 test('creates every kind of key that local-kms seeds, once', async () => {

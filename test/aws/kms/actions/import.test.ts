@@ -92,7 +92,7 @@ describe('a key for imported material', () => {
       grants: [],
       params: {},
     };
-    await other.kms.seedKey(seed, newCall());
+    await other.kms.seeder.seedKey(seed, newCall());
     expect(text((await other.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
   });
 

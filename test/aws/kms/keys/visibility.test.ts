@@ -31,7 +31,7 @@ test('seeded and AWS managed keys and their aliases are never delayed', async ()
   const id = '1234abcd-12ab-34cd-56ef-1234567890ab' as KmsKeyId;
   const place = { id, account: ROOT.principal.account, region: ROOT.region };
   const content = { materials: [], isEnabled: true, aliases: ['alias/a'], grants: [], params: {} };
-  await at.kms.seedKey({ ...place, ...content }, newCall());
+  await at.kms.seeder.seedKey({ ...place, ...content }, newCall());
   for (const KeyId of ['alias/a', 'alias/aws/s3', 'alias/aws/s3'])
     await at.call('DescribeKey', { KeyId });
   expect((await at.call('ListAliases', { KeyId: id })).Aliases).toHaveLength(1);

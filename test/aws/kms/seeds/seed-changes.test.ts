@@ -25,7 +25,10 @@ function readPolicy(name: string): string | undefined {
 function applySeed(at: KmsFixture, Policy: string | undefined): Promise<string> {
   const key = { id: KeyId, account: ACCOUNT, region: REGION, isEnabled: true };
   const params = Policy === undefined ? {} : { Policy };
-  return at.kms.seedKey({ ...key, materials: [], aliases: [], grants: [], params }, newCall());
+  return at.kms.seeder.seedKey(
+    { ...key, materials: [], aliases: [], grants: [], params },
+    newCall(),
+  );
 }
 
 // each step applies a seed with that policy, except K, which is put through KMS

@@ -42,7 +42,7 @@ const makeSeed = (changes: Partial<KeySeed> = {}): KeySeed => ({
 
 /** @returns the error as `code: message` */
 async function refusal(at: KmsFixture, seed: KeySeed): Promise<string> {
-  const outcome = await at.kms.seedKey(seed, newCall()).catch((error: unknown) => error);
+  const outcome = await at.kms.seeder.seedKey(seed, newCall()).catch((error: unknown) => error);
   const { code, message } = outcome as { code?: string; message: string };
   return `${code ?? 'no code'}: ${message}`;
 }
@@ -54,7 +54,7 @@ describe('a seeded key', () => {
     const params = { Description: 'letters', Policy, Tags: [{ TagKey: 'team', TagValue: 'post' }] };
     const aliases = ['alias/letters', 'alias/post'];
     const seed = makeSeed({ params, aliases, isEnabled: false });
-    expect(await at.kms.seedKey(seed, newCall())).toBe('made');
+    expect(await at.kms.seeder.seedKey(seed, newCall())).toBe('made');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: ID }, ALICE);
     expect(KeyMetadata).toMatchObject({
       Arn: ARN,
@@ -76,7 +76,7 @@ describe('a seeded key', () => {
 
   test('gets material from the vault if the seed has none', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed({ materials: [] }), newCall());
+    await at.kms.seeder.seedKey(makeSeed({ materials: [] }), newCall());
     expect(at.vault.asked).toEqual(['createKey']);
     await at.call('Encrypt', { KeyId: ID, Plaintext: plaintext() });
   });
@@ -85,7 +85,7 @@ describe('a seeded key', () => {
     await using one = await KmsFixture.open();
     await using other = await KmsFixture.open();
     const EncryptionContext = { to: 'carol' };
-    for (const at of [one, other]) await at.kms.seedKey(makeSeed(), newCall());
+    for (const at of [one, other]) await at.kms.seeder.seedKey(makeSeed(), newCall());
     const given = { KeyId: ID, Plaintext: plaintext(), EncryptionContext };
     const { CiphertextBlob } = await one.call('Encrypt', given);
     const opened = await other.call('Decrypt', { CiphertextBlob, EncryptionContext });
@@ -98,9 +98,9 @@ describe('a seeded key', () => {
   test('has previous materials, which decrypt their ciphertexts', async () => {
     await using before = await KmsFixture.open();
     await using at = await KmsFixture.open();
-    await before.kms.seedKey(makeSeed({ materials: [OLD] }), newCall());
+    await before.kms.seeder.seedKey(makeSeed({ materials: [OLD] }), newCall());
     const { CiphertextBlob } = await before.call('Encrypt', { KeyId: ID, Plaintext: plaintext() });
-    await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
+    await at.kms.seeder.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('a letter');
     const { Rotations } = await at.call('ListKeyRotations', {
       KeyId: ID,
@@ -120,15 +120,17 @@ describe('a seeded key', () => {
 
   test('rotates like any other, and previous materials count', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
+    await at.kms.seeder.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall());
     await at.call('RotateKeyOnDemand', { KeyId: ID });
     expect((await at.call('ListKeyRotations', { KeyId: ID })).Rotations).toHaveLength(2);
-    expect(await at.kms.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall())).toBe('present');
+    expect(await at.kms.seeder.seedKey(makeSeed({ materials: [OLD, NEW] }), newCall())).toBe(
+      'present',
+    );
   });
 
   test('rotates automatically if the seed enables it', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed({ rotationDays: 180 }), newCall());
+    await at.kms.seeder.seedKey(makeSeed({ rotationDays: 180 }), newCall());
     const status = await at.call('GetKeyRotationStatus', { KeyId: ID });
     expect(status).toMatchObject({
       KeyRotationEnabled: true,
@@ -149,7 +151,7 @@ describe('a seeded key', () => {
     const ids = new Set<string>();
     for (let home = 0; home < 2; home += 1) {
       await using at = await KmsFixture.open();
-      await at.kms.seedKey(makeSeed({ grants }), newCall());
+      await at.kms.seeder.seedKey(makeSeed({ grants }), newCall());
       const { Grants } = await at.call('ListGrants', { KeyId: ID });
       expect(Grants).toHaveLength(2);
       for (const { GrantId, IssuingAccount } of Grants) {
@@ -168,8 +170,8 @@ describe('a seeded key', () => {
 
   test("is audited once, as created by its account's root", async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed(), newCall());
-    await at.kms.seedKey(makeSeed(), newCall());
+    await at.kms.seeder.seedKey(makeSeed(), newCall());
+    await at.kms.seeder.seedKey(makeSeed(), newCall());
     const lines = await at.auditLines();
     expect(lines).toMatchObject([
       {
@@ -200,9 +202,9 @@ describe('a seeded multi-Region key', () => {
 
   test('has replicas that decrypt its ciphertexts', async () => {
     await using at = await KmsFixture.open();
-    expect(await at.kms.seedKey(primary, newCall())).toBe('made');
-    expect(await at.kms.seedKey(replica, newCall())).toBe('made');
-    expect(await at.kms.seedKey(replica, newCall())).toBe('present');
+    expect(await at.kms.seeder.seedKey(primary, newCall())).toBe('made');
+    expect(await at.kms.seeder.seedKey(replica, newCall())).toBe('made');
+    expect(await at.kms.seeder.seedKey(replica, newCall())).toBe('present');
     const KeyId = 'alias/letters';
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: plaintext() }, ALICE);
     const opened = await at.call('Decrypt', { CiphertextBlob, KeyId }, alice);
@@ -219,11 +221,11 @@ describe('a seeded multi-Region key', () => {
   test('gets a replica later, also after its primary key moved', async () => {
     await using at = await KmsFixture.open();
     const open = { ...primary, params: { MultiRegion: true } };
-    await at.kms.seedKey(open, newCall());
-    await at.kms.seedKey({ ...replica, params: open.params }, newCall());
+    await at.kms.seeder.seedKey(open, newCall());
+    await at.kms.seeder.seedKey({ ...replica, params: open.params }, newCall());
     await at.call('UpdatePrimaryRegion', { KeyId: primary.id, PrimaryRegion: 'eu-west-1' });
     const third = { ...replica, params: open.params, region: 'us-east-1' };
-    expect(await at.kms.seedKey(third, newCall())).toBe('made');
+    expect(await at.kms.seeder.seedKey(third, newCall())).toBe('made');
     const { KeyMetadata } = await at.call('DescribeKey', { KeyId: primary.id }, there);
     expect(KeyMetadata.MultiRegionConfiguration).toMatchObject({
       MultiRegionKeyType: 'PRIMARY',
@@ -233,9 +235,9 @@ describe('a seeded multi-Region key', () => {
 
   test('gets no replica while it is being deleted', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey({ ...primary, params: { MultiRegion: true } }, newCall());
+    await at.kms.seeder.seedKey({ ...primary, params: { MultiRegion: true } }, newCall());
     await at.call('ScheduleKeyDeletion', { KeyId: primary.id });
-    expect(await at.kms.seedKey(replica, newCall())).toBe('present');
+    expect(await at.kms.seeder.seedKey(replica, newCall())).toBe('present');
     expect(await at.refused('DescribeKey', { KeyId: primary.id }, there)).toContain('NotFound');
   });
 });
@@ -243,7 +245,7 @@ describe('a seeded multi-Region key', () => {
 describe('an existing key', () => {
   test('is refused if the seed has different material', async () => {
     await using at = await KmsFixture.open();
-    await at.kms.seedKey(makeSeed(), newCall());
+    await at.kms.seeder.seedKey(makeSeed(), newCall());
     const reason = `KeyspanConfig: The key ${ID} exists with other key material (${ARN}).`;
     const blaming = (field: string): string =>
       `${reason} The field ${field} cannot follow the seed.`;
@@ -257,7 +259,7 @@ describe('an existing key', () => {
     'is refused in another account or region, because ids are unique per installation (%o)',
     async (place) => {
       await using at = await KmsFixture.open();
-      await at.kms.seedKey(makeSeed(), newCall());
+      await at.kms.seeder.seedKey(makeSeed(), newCall());
       const [field] = Object.keys(place);
       const expectedMessage = `KeyspanConfig: The key ${ID} exists in another ${field}.`;
       expect(await refusal(at, makeSeed(place))).toContain(expectedMessage);
@@ -306,7 +308,7 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
 test('two daemons that seed one store concurrently create one key', async () => {
   await using at = await KmsFixture.open();
   await using other = await at.another();
-  const seeds = [at.kms, other].map((kms) => kms.seedKey(makeSeed(), newCall()));
+  const seeds = [at.kms, other].map((kms) => kms.seeder.seedKey(makeSeed(), newCall()));
   expect((await Promise.all(seeds)).sort()).toEqual(['made', 'present']);
   expect([...at.vault.states()].sort()).toEqual(['abandoned', 'live']);
 });
@@ -333,7 +335,7 @@ test('a seeded tag that AWS would refuse loads, allows other tags, and can be re
     { TagKey: 'R&D', TagValue: 'a,b' },
     { TagKey: 'team', TagValue: '' },
   ];
-  await at.kms.seedKey(makeSeed({ params: { Tags: [seeded] } }), newCall());
+  await at.kms.seeder.seedKey(makeSeed({ params: { Tags: [seeded] } }), newCall());
   await at.call('TagResource', { KeyId: ID, Tags: [added] });
   expect((await at.call('ListResourceTags', { KeyId: ID })).Tags).toEqual([seeded, added]);
   await at.call('UntagResource', { KeyId: ID, TagKeys: ['R&D'] });
