@@ -1,6 +1,5 @@
 import { constants, fstatSync } from 'node:fs';
 import { access, open, stat } from 'node:fs/promises';
-import { addAbortSignal } from 'node:stream';
 import { KeyspanError } from '../core/errors.js';
 import { openFileSource } from '../core/files/file-source.js';
 import { replaceWithStream, writeAll, type Chunks } from '../core/files/stream-to-file.js';
@@ -13,10 +12,9 @@ import {
 } from './file-target.js';
 import { exitOnSignals } from './interrupt.js';
 
-const READ_BYTES = 256 * 1024;
-
 /** Dispose of it, because after a failure a pending read would keep the command from ending. */
 export interface Input extends Disposable {
+  /** each chunk is valid only until the next is requested */
   readonly stream: AsyncIterable<Uint8Array>;
   /** undefined if unknown */
   readonly totalBytes: number | undefined;
@@ -55,8 +53,7 @@ export async function openInput(file: string, output?: string): Promise<Input> {
 /** Opens the file lazily on the first read, so that an unused stream holds no file descriptor. */
 async function* read(file: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   try {
-    const stream = openFileSource(file, { chunkBytes: READ_BYTES });
-    yield* addAbortSignal(signal, stream) as AsyncIterable<Uint8Array>;
+    yield* openFileSource(file, signal);
   } catch (error) {
     throw toFileError(error, file, 'read') ?? error;
   }

@@ -1,17 +1,36 @@
-import { constants, createReadStream, openSync, statSync } from 'node:fs';
+import { constants, openSync, statSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { Socket } from 'node:net';
-import type { Readable } from 'node:stream';
+import { wipe } from '../bytes.js';
 import { tryOr } from '../fallback.js';
 
+const READ_BYTES = 512 << 10;
+
 /**
- * Opens a file as a stream that can be destroyed at any time. A pipe is polled, because a thread
- * that waits for it cannot be interrupted, and even keeps `process.exit` from returning. Only Linux
- * reports the end of a polled FIFO.
+ * Opens a file as a source that can be closed at any time. Each chunk is valid only until the next
+ * is requested. A pipe is polled, because a thread that waits for it cannot be interrupted, and even
+ * keeps `process.exit` from returning. Only Linux reports the end of a polled FIFO.
+ * @param signal ends a read that waits for a pipe
  * @throws the system's error
  */
-export function openFileSource(path: string, { chunkBytes = 64 * 1024 } = {}): Readable {
+export function openFileSource(path: string, signal?: AbortSignal): AsyncIterable<Uint8Array> {
   const isPolled = process.platform === 'linux' && tryOr(() => statSync(path).isFIFO(), false);
-  if (!isPolled) return createReadStream(path, { highWaterMark: chunkBytes });
+  if (!isPolled) return readIntoOneBuffer(path);
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  return new Socket({ fd, readable: true, writable: false });
+  return new Socket({ fd, readable: true, writable: false, signal });
+}
+
+/** A new buffer for each chunk would cost a full garbage collection every few megabytes. */
+async function* readIntoOneBuffer(path: string): AsyncGenerator<Uint8Array> {
+  await using file = await open(path);
+  const buffer = Buffer.alloc(READ_BYTES);
+  try {
+    for (;;) {
+      const { bytesRead } = await file.read(buffer);
+      if (bytesRead === 0) return;
+      yield buffer.subarray(0, bytesRead);
+    }
+  } finally {
+    wipe(buffer);
+  }
 }
