@@ -137,9 +137,10 @@ export function selectAliasTargets(given: string, keys: readonly NamedKey[]): st
 
 /** A whole alias selects its keys, and no longer alias. Nor does an object's ARN select others. */
 function filterByKey(given: string, aliasTargets: readonly string[] = []): Filter {
-  const isWhole = aliasTargets.length > 0 || parseArn(given)?.resource.startsWith('key/') === false;
+  const { service, resource } = parseArn(given) ?? {};
+  const isWhole = aliasTargets.length > 0 || service === 's3' || resource?.startsWith('alias/');
   const isWanted = (name: string): boolean =>
-    (isWhole ? isNamed(name, toAlias(given)) : name.includes(given)) ||
+    (isWhole ? name === given || isNamed(name, toAlias(given)) : name.includes(given)) ||
     aliasTargets.some((arn) => name.includes(arn));
   return {
     mayMatch: mentionsAny([given, ...aliasTargets]),

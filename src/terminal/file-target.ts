@@ -134,15 +134,16 @@ export function requireDistinct(
 }
 
 /**
- * Refuses a regular file that is also standard output, or the descriptor that `output` names. The
- * command would read its own output, or a file that the shell has emptied. A path as `output` may
- * be the input, because it is replaced only at the end.
+ * Refuses a regular file that gets the command's output through a descriptor, because the command
+ * would read its own output. It also refuses an empty one that is standard output, which the shell
+ * may have emptied. A path as `output` may be the input, because it is replaced only at the end.
  * @throws KeyspanError KeyspanUsage
  */
 export function refuseOwnOutput(input: Stats, name: string, output?: string): void {
   if (!input.isFile()) return;
-  const written = [tryOr(() => fstatSync(1), undefined)];
-  if (output !== undefined && tryOr(() => findTarget(output).kind, undefined) !== 'file')
+  const isPrinted = output === undefined || output === STANDARD_OUTPUT;
+  const written = isPrinted || input.size === 0 ? [tryOr(() => fstatSync(1), undefined)] : [];
+  if (!isPrinted && tryOr(() => findTarget(output).kind, undefined) !== 'file')
     written.push(tryOr(() => statSync(output), undefined));
   if (!written.some((file) => file && isSameFile(file, input))) return;
   const state =

@@ -27,6 +27,7 @@ const RECORDS = {
   abroad: call('bob', [ABROAD]),
   reEncrypt: { ...call('bob', [PAY_EU], { destinationKeyId: PAY_ID }), errorCode: 'AccessDenied' },
   inContext: call('bob', [], { encryptionContext: { alice: PAY } }),
+  external: { key: 'pay' },
   object: call('bob', ['arn:aws:s3:::files/"a"']),
   longerObject: call('bob', ['arn:aws:s3:::files/"a"b']),
 };
@@ -34,8 +35,9 @@ const RECORDS = {
 test.each<[{ key?: string; caller?: string; deniedOnly?: boolean }, string]>([
   [{ key: arn('alias/pay') }, 'byId byAlias'],
   [{ key: 'alias/pay' }, 'byId byAlias abroad'],
-  [{ key: 'pay' }, 'byId byAlias abroad'],
+  [{ key: 'pay' }, 'byId byAlias abroad external'],
   [{ key: 'pay-e' }, 'other'],
+  [{ key: arn('key', 'us-east-1') }, 'abroad'],
   [{ key: PAY }, 'byId byAlias'],
   [{ key: PAY_ID }, 'byId byAlias reEncrypt'],
   [{ key: 'aaaa' }, 'byId byAlias reEncrypt'],

@@ -34,6 +34,12 @@ describe('an input that is the output', () => {
     expect(stdout.trim()).toBe(`252\n${state}`.trim());
   });
 
+  test('may be the log that a script is writing, if -o names another file', async () => {
+    const { stdout } = await run(`{ echo hello; keyspan encrypt log --key k -o sealed; } > log
+      keyspan decrypt sealed`);
+    expect(stdout).toBe('hello\n');
+  });
+
   test('may be replaced with -o, and may be a device', async () => {
     const { stdout } = await run(`echo hello > f; chmod 640 f
       keyspan encrypt f --key k -o f && keyspan decrypt f -o f && cat f

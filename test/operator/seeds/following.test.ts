@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { newTestAccountKeyId } from '../../../src/core/ids.js';
 import { defaultPolicy } from '../../../src/aws/kms/actions/policies.js';
 import { decodeCborItem } from '../../../src/core/cbor/decode.js';
+import { digestPolicy } from '../../../src/protocol/seed-rule.js';
 import { encodeValue } from '../../../src/store/value.js';
 import { iamPrincipal } from '../../support/aws/principals-fixture.js';
 import { editSeed, SeededHome } from '../../support/aws/seeded-home.js';
@@ -336,5 +337,14 @@ describe('a home without a record of an earlier seed', () => {
     await using home = await openOld(withKey({ policy: toText('Own') }), { seedPolicy });
     expect(await home.apply(withKey({ policy: toText('First') }))).toBe('');
     expect(await home.apply(withKey({ policy: toText('Second') }))).toMatch(/changed .*: policy$/);
+  });
+
+  test('does not withdraw a policy that left the file while the record had version 6', async () => {
+    const Policy = makePolicy({ ...allow(iamPrincipal('root').arn), Sid: 'Earlier' });
+    await using home = await openOld(withKey({ policy: Policy }), {
+      seedPolicy: digestPolicy(Policy),
+    });
+    expect(await home.apply(withKey())).toContain('differs from the seed in: policy');
+    expect((await home.kms.call('GetKeyPolicy', { KeyId })).Policy).toContain('Earlier');
   });
 });

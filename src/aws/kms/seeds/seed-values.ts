@@ -107,13 +107,19 @@ export function compareWithSeed(kms: KmsContext, key: StoredKey, seed: KeySeed):
   if (lacking) throw otherMaterial(seed, lacking === materials.at(-1) ? 'material' : 'materials');
   const wanted = listWanted(seed, materials);
   const current = listCurrent(kms, seed, { key, last: key.seeded?.given ?? wanted });
-  const memory = key.seeded ?? migrateMemory(key, rememberUnrecorded(wanted, current));
+  const memory = key.seeded ?? migrateMemory(key, wanted, current);
   return { memory, wanted, current, unrecorded: seed.unrecorded };
 }
 
 /** Versions 6 and 7 of a key's record remember the seed's policy, and nothing else. */
-function migrateMemory({ account, seedPolicy }: StoredKey, memory: SeedMemory): SeedMemory {
-  if (seedPolicy === undefined) return memory;
-  const value = seedPolicy === 'none' ? undefined : toPolicyValue(account, seedPolicy);
-  return rememberValue(memory, 'policy', value);
+function migrateMemory(
+  { account, seedPolicy }: StoredKey,
+  wanted: SeedValues,
+  current: SeedValues,
+): SeedMemory {
+  const memory = rememberUnrecorded(wanted, current);
+  if (seedPolicy === 'none') return rememberValue(memory, 'policy', undefined);
+  // they kept a policy that had left the file, so its absence need not be a change
+  if (seedPolicy === undefined || !wanted.has('policy')) return memory;
+  return rememberValue(memory, 'policy', toPolicyValue(account, seedPolicy));
 }
