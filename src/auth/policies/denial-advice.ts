@@ -3,9 +3,9 @@ import { LIMITS } from '../../core/limits.js';
 import {
   escapePolicyText,
   type DenialExplanation,
-  type DeniedPermission,
   type PolicyFix,
 } from '../../protocol/aws/policy-explanation.js';
+import { describePermission } from './denied-permission.js';
 import {
   describeDenies,
   describeGaps,
@@ -56,25 +56,12 @@ const hopeless = (reason: string): DenialExplanation => ({ reason: shorten(reaso
  * @param checks the permissions that the request needs; those that are allowed are skipped
  */
 export function explainDenial(checks: readonly Authorization[]): DenialExplanation {
-  const permission = findDeniedPermission(checks);
+  const denied = checks.find(({ request, policies }) => !evaluate(request, policies).allowed);
+  const hasArn = denied !== undefined && denied.resourcePattern === undefined;
+  const permission = hasArn && describePermission(denied.request, denied.policies);
   const whole = { ...explainWith(checks, withValues), ...(permission && { permission }) };
   const { reason } = explainWith(checks, withoutValues);
   return reason === whole.reason ? whole : { ...whole, reasonWithoutValues: reason };
-}
-
-/** A question about a permission and a resource cannot work these out. None is a secret. */
-const ROUTE_KEYS = ['kms:RequestAlias', 'kms:ReEncryptOnSameKey', 'kms:ViaService'];
-
-function findDeniedPermission(checks: readonly Authorization[]): DeniedPermission | undefined {
-  const denied = checks.find(({ request, policies }) => !evaluate(request, policies).allowed);
-  if (!denied || denied.resourcePattern !== undefined) return undefined;
-  const { action, resource } = denied.request;
-  const context = denied.request.context();
-  const conditions = ROUTE_KEYS.flatMap((key) => {
-    const values = context.get(key.toLowerCase());
-    return values ? [[key, values] as const] : [];
-  });
-  return { action, resource, conditions: Object.fromEntries(conditions) };
 }
 
 function explainWith(checks: readonly Authorization[], wording: Wording): DenialExplanation {

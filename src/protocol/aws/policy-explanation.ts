@@ -95,7 +95,7 @@ export interface DeniedPermission {
   readonly action: string;
   /** an ARN, or `*` */
   readonly resource: string;
-  /** the request's values of the condition keys that say how it reached the resource */
+  /** how the request reached the resource, and its values of other keys that the policies test */
   readonly conditions: Readonly<Record<string, readonly string[]>>;
 }
 

@@ -212,8 +212,9 @@ export class KmsFixture<Vaults extends VaultDirectory = SoftwareVaults> implemen
     const events = new Events(this.#audit, clock);
     const { store, vaults } = this;
     const settings = this.#settings;
-    const { keyStores } = settings;
-    return Kms.open({ store, vaults, clock, events, settings, keyStores, ...SEALED, ...others });
+    const { keyStores, identities } = settings;
+    const parts = { store, vaults, clock, events, settings, keyStores, identities };
+    return Kms.open({ ...parts, ...SEALED, ...others });
   }
 
   /** Performs one request; blobs are bytes. */

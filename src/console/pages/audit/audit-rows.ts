@@ -71,6 +71,12 @@ const formatPairs = (pairs: Pairs = {}): string =>
     .flatMap(([name, values]) => [values].flat().map((value) => `${name}=${value}`))
     .join('\n');
 
+/** The Access page reads one pair from each line, so it would take others for a different request. */
+const isTypable = (pairs: Pairs = {}): boolean =>
+  Object.entries(pairs).every(
+    ([name, values]) => name === name.trim() && !/[=\n]/.test(name) && !`${values}`.includes('\n'),
+  );
+
 function findContext({ requestParameters }: CallRecord, permission: string): Pairs | undefined {
   if (permission === 'kms:ReEncryptFrom') return requestParameters?.sourceEncryptionContext;
   if (permission === 'kms:ReEncryptTo') return requestParameters?.destinationEncryptionContext;
@@ -85,14 +91,19 @@ function linkToExplanation(call: CallRecord): string | undefined {
   const [service] = action.split(':');
   // a call that S3 makes to KMS has a record of its own, with its encryption context
   if (call.eventSource !== `${service}.amazonaws.com`) return undefined;
-  const question = { principal: call.userIdentity.arn, action };
+  const context = service === 'kms' ? findContext(call, action) : undefined;
+  if (!isTypable(conditions) || !isTypable(context)) return undefined;
+  const question = {
+    principal: call.userIdentity.arn,
+    action,
+    conditions: formatPairs(conditions),
+  };
   if (service === 's3') return link('access', { ...question, resource });
   if (service !== 'kms') return undefined;
   return link('access', {
     ...question,
     key: resource === '*' ? undefined : resource,
-    context: formatPairs(findContext(call, action)),
-    conditions: formatPairs(conditions),
+    context: formatPairs(context),
   });
 }
 

@@ -15,6 +15,10 @@ const NEW_ALIAS = `arn:aws:kms:${REGION}:${ACCOUNT}:alias/new`;
 const EVERYTHING = { Effect: 'Allow', Action: 'kms:*', Resource: '*' };
 const ON_ANOTHER_KEY = { Bool: { 'kms:ReEncryptOnSameKey': 'false' } };
 const BY_ALIAS = { StringEquals: { 'kms:RequestAlias': 'alias/to' } };
+const WITHIN_A_WEEK = { NumericLessThan: { 'kms:ScheduleKeyDeletionPendingWindowInDays': 8 } };
+const WITH_TAG_KEY = { 'ForAnyValue:StringEquals': { 'aws:TagKeys': 'team' } };
+const WITH_TAG = { StringEquals: { 'aws:RequestTag/team': 'red' } };
+const FOR_DECRYPTION = { 'ForAnyValue:StringEquals': { 'kms:GrantOperations': 'Decrypt' } };
 
 test.each<[string, string, 'from' | 'to' | 'alias', object]>([
   ['ReEncrypt', 'kms:ReEncryptFrom', 'from', {}],
@@ -25,6 +29,10 @@ test.each<[string, string, 'from' | 'to' | 'alias', object]>([
   ['CreateAlias', 'kms:CreateAlias', 'to', { Resource: 'arn:aws:kms:*:*:key/*' }],
   ['UpdateAlias', 'kms:UpdateAlias', 'to', { Resource: 'arn:aws:kms:*:*:key/*' }],
   ['Encrypt', 'kms:Encrypt', 'to', { Condition: BY_ALIAS }],
+  ['ScheduleKeyDeletion', 'kms:ScheduleKeyDeletion', 'to', { Condition: WITHIN_A_WEEK }],
+  ['TagResource', 'kms:TagResource', 'to', { Condition: WITH_TAG_KEY }],
+  ['TagResource', 'kms:TagResource', 'to', { Condition: WITH_TAG }],
+  ['CreateGrant', 'kms:CreateGrant', 'to', { Condition: FOR_DECRYPTION }],
 ])('%s lacks %s on "%s" under %j', async (operation, action, place, narrowing) => {
   const deny = { Effect: 'Deny', Action: action, Resource: '*', ...narrowing };
   const policies = [cachedPolicy(makePolicy(EVERYTHING, deny), 'identity')];
@@ -38,6 +46,9 @@ test.each<[string, string, 'from' | 'to' | 'alias', object]>([
     CreateAlias: { AliasName: 'alias/new', TargetKeyId: to },
     UpdateAlias: { AliasName: 'alias/to', TargetKeyId: to },
     Encrypt: { KeyId: 'alias/to', Plaintext },
+    ScheduleKeyDeletion: { KeyId: to, PendingWindowInDays: 7 },
+    TagResource: { KeyId: to, Tags: [{ TagKey: 'team', TagValue: 'red' }] },
+    CreateGrant: { KeyId: to, GranteePrincipal: ALICE.principal.arn, Operations: ['Decrypt'] },
   }[operation];
   expect(await at.refused(operation, params, ALICE)).toContain('AccessDeniedException');
 
@@ -53,6 +64,7 @@ test.each<[string, string, 'from' | 'to' | 'alias', object]>([
   expect(permission).toMatchObject({ action, resource });
   expect(await explain(permission?.conditions ?? {})).toMatchObject({
     allowed: false,
+    reason: expect.stringContaining('explicit deny'),
     action,
     resource,
   });
