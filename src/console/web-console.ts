@@ -6,7 +6,7 @@ import { KeyspanError } from '../core/errors.js';
 import { isLoopback, isWildcardAddress, originAt } from '../core/network/server.js';
 import { KeyedQueue } from '../core/tasks/keyed-queue.js';
 import { readAssets } from './server/assets.js';
-import { searchAudit } from './server/audit-search.js';
+import { searchWithAliases } from './server/audit-search.js';
 import { LiveFeed } from './server/live-feed.js';
 import { listPageActions, type ViewHandlers } from './server/page-actions.js';
 import { ConsoleServer, type PageAction } from './server/server.js';
@@ -67,10 +67,9 @@ export class WebConsole implements AsyncDisposable {
     const views: ViewHandlers = {
       ...serviceViews,
       ...applicationViews(parts),
-      AuditSearch: (search) => {
-        const aliasTargets = search.key ? parts.kms.inventory.listAliasTargets(search.key) : [];
-        return searchAudit(parts.config.home.audit, { ...search, aliasTargets });
-      },
+      AuditSearch: searchWithAliases(parts.config.home.audit, (alias) =>
+        parts.kms.inventory.listAliasTargets(alias),
+      ),
     };
     this.#actions = listPageActions({ operator, views, events, pressed, status: parts.status });
   }

@@ -147,7 +147,7 @@ export interface Call extends CallOutcome {
   purpose?: CallPurpose;
   /** the operator's addition to a request that creates or updates an external key store */
   readonly proxyCa?: string | undefined;
-  /** the operator's addition to a request that sets a key's policy or description: the old text */
+  /** the operator's addition: the policy, description or alias's key id that must be stored now */
   readonly replaces?: string | undefined;
   /** present when the request changes something and has an idempotency token */
   completion?: Completion | undefined;

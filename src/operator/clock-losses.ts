@@ -1,8 +1,9 @@
+import { hash } from 'node:crypto';
 import type { Kms } from '../aws/kms/kms.js';
 import type { BackupRecord } from '../cluster/backups/backup-record.js';
 import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import type { BackupRequests } from '../cluster/control-plane/backup-requests.js';
-import type { ClockEffects, NamedBackup } from '../protocol/clock-status.js';
+import { listLosses, type ClockEffects, type NamedBackup } from '../protocol/clock-status.js';
 
 interface LossParts {
   readonly kms: Kms;
@@ -52,6 +53,9 @@ export function watchLosses(parts: LossParts): (aheadMs?: number) => Promise<Clo
     };
   };
 }
+
+export const digestLosses = (effects: ClockEffects): string =>
+  hash('sha256', listLosses(effects).sort().join('\n'));
 
 const nameBackup = ({ id, cluster, createdMs }: BackupRecord): NamedBackup => ({
   id,

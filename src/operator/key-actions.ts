@@ -25,7 +25,7 @@ const ENDPOINT_LABEL = 'operator';
 /** Nobody can listen in on the socket, so policies that require TLS accept it. */
 const ORIGIN = { ...LOCAL_ORIGIN, isSecure: true };
 const DIRECT_ORIGIN = { ...ORIGIN, userAgent: DIRECT_USER_AGENT };
-const REPLACING_ACTIONS = ['PutKeyPolicy', 'UpdateKeyDescription'];
+const REPLACING_ACTIONS = ['PutKeyPolicy', 'UpdateKeyDescription', 'DeleteAlias'];
 
 /** The actions of `keyspan key`. */
 export function keyHandlers(parts: KeyParts) {
@@ -64,7 +64,7 @@ export function keyHandlers(parts: KeyParts) {
       region = parts.region,
     }) => {
       if (replaces !== undefined && !REPLACING_ACTIONS.includes(action)) {
-        const message = `Only ${REPLACING_ACTIONS.join(' and ')} take "replaces".`;
+        const message = `Only ${REPLACING_ACTIONS.join(', ')} take "replaces".`;
         throw new KeyspanError('KeyspanUsage', message);
       }
       const principal = findCaller(parts, as ?? rootArn(parts.account), accessKey);

@@ -16,6 +16,26 @@ export interface ClockStatus {
 
 export type ClockEffects = Pick<ClockStatus, 'destroyed' | 'postponed' | 'overdueBackups'>;
 
+/** What a move would do. The move can be made to depend on this still being so. */
+export interface ClockPreview extends ClockEffects {
+  /** identifies the losses */
+  readonly digest: string;
+}
+
+/** Identifies each loss. A key can lose its material first, and be destroyed later. */
+export const listLosses = ({
+  destroyed,
+  postponed,
+  overdueBackups = [],
+}: ClockEffects): string[] => [
+  ...[destroyed, postponed].flatMap((losses) => [
+    ...(losses?.keys ?? []).map(({ arn }) => `key ${arn}`),
+    ...(losses?.materials ?? []).map(({ arn }) => `material ${arn}`),
+  ]),
+  ...(destroyed?.backups ?? []),
+  ...overdueBackups.map(({ id }) => `overdue ${id}`),
+];
+
 export interface KeyLosses {
   /** the KMS keys that have reached their deletion date */
   readonly keys: readonly NamedKmsKey[];

@@ -6,6 +6,7 @@ import { line } from '../../core/text/printable-text.js';
 import type { KmsJsonParams, KmsJsonResult } from '../../protocol/aws/kms-json.js';
 import type { KmsAction } from '../../protocol/aws/kms.js';
 import type { KeyDetails, KeySummary } from '../../protocol/keyspan/key-actions.js';
+import { describeRelatedDeletion } from '../../protocol/keyspan/related-deletion.js';
 import { diagnoseProxy } from '../../protocol/keyspan/key-stores.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import { nameCaller, type CallerOptions } from '../../installation/caller.js';
@@ -143,6 +144,7 @@ export function deleteKey(
     const cancel = addHome(
       inlineSh`keyspan key delete ${key.multiRegion ? key.arn : key.id} --cancel`,
     );
-    return `will be deleted ${when}. To keep it, run ${cancel}`;
+    const messages = [`will be deleted ${when}.`, describeRelatedDeletion(key)];
+    return `${messages.join(' ').trim()} To keep it, run ${cancel}`;
   });
 }

@@ -1,20 +1,38 @@
 import { LogFiles } from '../../core/logs/log-files.js';
+import { BoundedMap } from '../../core/memo.js';
 import { LIMITS } from '../../core/limits.js';
 import { listAuditPaths } from '../../core/logs/log-paths.js';
 import { matchLines, parseRecord, type AuditFilter } from '../../protocol/audit-filter.js';
 import type { AuditRecord } from '../../protocol/audit-record.js';
 import type { AuditPage } from '../../protocol/console/api.js';
+import { findLoggedTargets, mayBeAlias } from '../../protocol/logged-aliases.js';
 
 const SEQUENCE = '"sequence":';
+const REMEMBERED_ALIASES = 64;
+
+type Search = AuditFilter & { readonly after?: number | undefined };
+
+/** Returns a search that also finds the records of the key behind an alias, as `audit tail` does. */
+export function searchWithAliases(directory: string, listTargets: (alias: string) => string[]) {
+  // an update must not read as much as the first search, so it takes that one's finding
+  const logged = new BoundedMap<Promise<string[]>>(REMEMBERED_ALIASES);
+  async function findTargets({ key = '', after }: Search): Promise<string[]> {
+    if (!mayBeAlias(key)) return [];
+    const present = listTargets(key);
+    if (present.length > 0) return present;
+    if (after === undefined) logged.delete(key);
+    const { console_audit_search_max_bytes: maxBytes } = LIMITS;
+    return await logged.getOrCreate(key, () => findLoggedTargets(directory, key, maxBytes));
+  }
+  return async (search: Search): Promise<AuditPage> =>
+    searchAudit(directory, { ...search, aliasTargets: await findTargets(search) });
+}
 
 /**
  * Searches the audit log backward from its end. It stops when it has enough records or has read
  * enough, so its cost does not depend on the rate of requests.
  */
-export async function searchAudit(
-  directory: string,
-  search: AuditFilter & { readonly after?: number | undefined },
-): Promise<AuditPage> {
+export async function searchAudit(directory: string, search: Search): Promise<AuditPage> {
   const isWanted = matchLines(search);
   const { after = 0 } = search;
   const records: AuditRecord[] = [];

@@ -6,7 +6,7 @@ import { LIMITS } from '../../core/limits.js';
 import { inspectClaim, verifyHsmIdentity } from '../server/certificate-report.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { parsePrincipal } from '../../auth/principal.js';
-import { watchLosses } from '../../operator/clock-losses.js';
+import { digestLosses, watchLosses } from '../../operator/clock-losses.js';
 import { listDue } from './due-list.js';
 import { objectViews } from './object-views.js';
 import { userViews } from './user-views.js';
@@ -17,8 +17,11 @@ export const createViews = (parts: ViewParts): ServiceViews => ({
   ...certificateViews(parts),
   ...objectViews(parts.s3, (arn) => parts.kms.inventory.listAliases(arn)),
   ...userViews(parts.hsms.control),
-  ClockPreview: ({ byMs }) =>
-    watchLosses({ ...parts.hsms, kms: parts.kms, simulated: parts.simulated })(byMs),
+  ClockPreview: async ({ byMs }) => {
+    const { hsms, kms, simulated } = parts;
+    const effects = await watchLosses({ ...hsms, kms, simulated })(byMs);
+    return { ...effects, digest: digestLosses(effects) };
+  },
   CloudHsmCall: callCloudHsm(parts),
   DueList: async () => ({ nowMs: parts.simulated(), items: listDue(parts) }),
   KeyStoreList: async () => ({ stores: parts.listKeyStores() }),

@@ -8,7 +8,7 @@ import { action, returns, type JsonParams, type Results } from '../action.js';
 import type { AuditRecord } from '../audit-record.js';
 import { anything, flag, int, object, optional, orElse, text, type Json } from '../schema.js';
 import { APPLICATION_VIEWS } from './application-views.js';
-import type { ClockEffects } from '../clock-status.js';
+import type { ClockPreview } from '../clock-status.js';
 import type { OPERATOR_ACTIONS, OperatorAction } from '../keyspan/operator.js';
 import type { KeyStoreSummary } from '../keyspan/key-stores.js';
 import { OBJECT_VIEWS } from './object-views.js';
@@ -43,7 +43,7 @@ export const CONSOLE_VIEWS = {
   /** what advancing the clock would destroy */
   ClockPreview: action(
     object({ byMs: int({ min: 0, max: LIMITS.simulated_offset_max_ms }) }),
-    returns<ClockEffects>(),
+    returns<ClockPreview>(),
   ),
   /** what `keyspan aws cloudhsmv2` does, as the root of the given account */
   CloudHsmCall: action(

@@ -99,7 +99,10 @@ export const KEY_ACTIONS = {
       isDirect: optional(flag),
       /** for an external key store that is created or updated: what to trust for it, in PEM */
       proxyCa: optional(text({ max: LIMITS.key_store_ca_max_chars })),
-      /** for PutKeyPolicy and UpdateKeyDescription: the request fails unless this text is stored */
+      /**
+       * The request fails unless this is stored: for PutKeyPolicy and UpdateKeyDescription the
+       * text, and for DeleteAlias the id of the alias's key
+       */
       replaces: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
     }),
     // the action's result, with blobs in base64
@@ -170,6 +173,10 @@ export interface KeyDetails extends KeySummary {
   /** at most `shown_grants_max`; ListGrants has all */
   readonly grants: readonly GrantSummary[];
   readonly hasMoreGrants: boolean;
+  /** for a multi-Region primary key, whose deletion waits for them */
+  readonly replicaRegions?: readonly string[] | undefined;
+  /** for a replica: the ARN of its primary key, if that is to be deleted after its replicas */
+  readonly waitingPrimary?: string | undefined;
   /** present if the key, or one of its materials, is known not to work */
   readonly trouble?: KeyTrouble | undefined;
 }

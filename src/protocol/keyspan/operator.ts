@@ -277,6 +277,8 @@ const path = text({ max: 4_096 });
 const tokenText = text({ min: 0, max: 1_024 });
 
 const offset = int({ min: -LIMITS.simulated_offset_max_ms, max: LIMITS.simulated_offset_max_ms });
+/** The clock moves only if it still has this offset, and `ClockPreview` would give this digest. */
+const previewed = optional(object({ offsetMs: offset, digest: text({ max: 64 }) }));
 
 export const OPERATOR_ACTIONS = {
   Version: action(empty, returns<{ readonly version: string }>()),
@@ -429,11 +431,11 @@ export const OPERATOR_ACTIONS = {
   LenienciesTake: action(empty, returns<Leniencies>()),
   ClockShow: action(empty, returns<ClockStatus>(), { console: 'read' }),
   ClockAdvance: action(
-    object({ byMs: offset, force: orElse(flag, false) }),
+    object({ byMs: offset, force: orElse(flag, false), previewed }),
     returns<ClockStatus>(),
     { console: 'button' },
   ),
-  ClockReset: action(object({ force: orElse(flag, false) }), returns<ClockStatus>(), {
+  ClockReset: action(object({ force: orElse(flag, false), previewed }), returns<ClockStatus>(), {
     console: 'button',
   }),
   SnapshotTake: action(

@@ -50,7 +50,7 @@ test('the clock stays if more would go than was listed', async () => {
   await tab.sees('alias/filler-1', dialog());
   await run('keyspan key delete filler-2 --days 7');
   await agree('Advance');
-  await tab.sees('more than was listed');
+  await tab.sees('what it would destroy has just changed');
   expect((await suite.scene.json('keyspan clock show --json')).offsetMs).toBe(0);
 });
 

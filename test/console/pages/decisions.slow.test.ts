@@ -106,6 +106,51 @@ test('the clock lists a primary key that follows its replica', async () => {
   expect(await scene.run('keyspan key list')).not.toContain(KeyId);
 });
 
+test('the clock stays if a deletion is scheduled just before its request', async () => {
+  const { tab, scene } = suite;
+  const { id } = await scene.json('keyspan key create --json');
+  const schedule = () => scene.run(`keyspan key delete ${id} --days 7`);
+  await tab.page.route('**/ClockAdvance', (route) => schedule().then(() => route.continue()), {
+    times: 1,
+  });
+  await tab.go('keys');
+  await tab.go('clock');
+  await tab.field('Amount').fill('8');
+  await tab.button('Advance the clock').click();
+  await tab.sees('The clock was not moved');
+  await scene.run(`keyspan key delete ${id} --cancel`);
+});
+
+test("a multi-Region key's deletion says what it waits for, and what it starts", async () => {
+  const { tab, scene } = suite;
+  const { KeyMetadata } = await scene.json(command('CreateKey', { MultiRegion: true }));
+  const { KeyId, Arn } = KeyMetadata;
+  const replication = command('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });
+  const replica = (await scene.json(replication)).ReplicaKeyMetadata.Arn;
+  for (const [arn, consequence] of [
+    [Arn, 'replicas in eu-west-1'],
+    [replica, Arn],
+  ]) {
+    await tab.go(`keys?key=${arn}`);
+    await tab.sees(arn, tab.panel('Overview'));
+    await tab.button('Schedule deletion').click();
+    await tab.sees(consequence, dialog());
+    await dialog().getByRole('button', { name: 'Cancel' }).click();
+    expect(await scene.run(`keyspan key delete ${arn}`)).toContain(consequence);
+  }
+  for (const arn of [Arn, replica]) await scene.run(`keyspan key delete ${arn} --cancel`);
+});
+
+test('the audit log finds the key of an alias that is gone, as the command does', async () => {
+  const { tab, scene } = suite;
+  const { id } = await scene.json('keyspan key create --alias former --json');
+  await scene.run(`keyspan key disable ${id}; keyspan key alias remove former`);
+  const printed = await scene.run('keyspan audit tail -n 100 --key former');
+  await tab.go('audit?key=former');
+  await tab.sees('DisableKey', tab.panel('Records'));
+  expect(await readColumn(3)).toHaveLength(printed.trim().split('\n').length);
+});
+
 test('a cluster without HSMs in service cannot be deleted, and its backup ages', async () => {
   const { tab, scene } = suite;
   const { id } = await scene.json('keyspan cluster create --initialize --hsms 1 --json');

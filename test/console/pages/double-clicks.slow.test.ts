@@ -80,7 +80,7 @@ test('the second click does not act on what has moved under the pointer', async 
   await tab.go('keys?key=alias/orders');
   await tab.field('Setting').selectOption('Tags');
   // this is slower than any pause of the page, but the system still calls it a double click
-  await tab.button('Remove a=1').click();
+  await tab.agreeTo('Remove a=1');
   await tab.button('Remove a=1').waitFor({ state: 'detached' });
   await tab.button('Remove b=2').click({ trial: true });
   await tab.page.mouse.down({ clickCount: 2 });

@@ -167,6 +167,16 @@ test('removing an alias and discarding a draft ask first', async () => {
   await tab.button('Remove alias/doomed').waitFor({ state: 'detached' });
 });
 
+test('an alias that has just moved to another key is not removed', async () => {
+  const { id } = await suite.scene.json('keyspan key create --json');
+  await run('keyspan key create --alias moving');
+  await tab.go('keys?key=alias/moving');
+  await tab.button('Remove alias/moving').click();
+  const params = JSON.stringify({ AliasName: 'alias/moving', TargetKeyId: id });
+  await pressAndMeanwhile('Remove', () => suite.scene.run(`keyspan call UpdateAlias '${params}'`));
+  expect(await run(`keyspan key show ${id}`)).toContain('alias/moving');
+});
+
 test("a key's page follows the key, and a failed Encrypt keeps the earlier output", async () => {
   const { id } = await suite.scene.json('keyspan key create --json');
   await tab.go(`keys?key=${id}`);

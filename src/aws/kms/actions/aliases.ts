@@ -187,6 +187,11 @@ async function deleteAlias(
   const alias = findAlias(kms, request);
   const key = kms.records.findAliasTarget(alias);
   authorizeAlias(kms, request, alias.arn, key ? [key] : []);
+  const { replaces = alias.target } = request.call;
+  if (replaces !== alias.target) {
+    const message = `${alias.name} now names another key, so it was not removed.`;
+    throw new KeyspanError('ConflictException', message);
+  }
   await kms.records.change(request.call, removeAlias(alias));
   return {};
 }

@@ -27,7 +27,7 @@ import { simulatedMs, type StoredKey } from '../records/records.js';
 import { findKey } from './key-lookup.js';
 import { isHeld, type HeldMaterial } from './materials.js';
 import { nameRequestKey } from './named-keys.js';
-import { foreseeDeletion } from './related-keys.js';
+import { findPrimary, foreseeDeletion, listReplicaRegions } from './related-keys.js';
 import { findResources } from './resource-states.js';
 
 interface Place {
@@ -253,7 +253,14 @@ export class KeyInventory {
         })),
       hasMoreGrants: grants.length > max,
       stateWhenAvailable: key.transition === 'Unavailable' ? key.state : undefined,
+      ...(key.multiRegion && this.#describeRelatives(key)),
     };
+  }
+
+  #describeRelatives(key: StoredKey): Pick<KeyDetails, 'replicaRegions' | 'waitingPrimary'> {
+    const primary = findPrimary(this.#records, key);
+    if (primary === key) return { replicaRegions: listReplicaRegions(this.#records, key) };
+    return { waitingPrimary: primary.state === 'PendingReplicaDeletion' ? primary.arn : undefined };
   }
 
   #listMaterials(key: StoredKey, findHolders: FindHolders): MaterialSummary[] {

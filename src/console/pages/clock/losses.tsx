@@ -1,29 +1,16 @@
 // What a move of the clock destroys, before and after it.
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type {
-  ClockEffects,
-  ClockLosses,
-  NamedBackup,
-  NamedKmsKey,
+import {
+  listLosses,
+  type ClockEffects,
+  type ClockLosses,
+  type NamedBackup,
+  type NamedKmsKey,
 } from '../../../protocol/clock-status.js';
 import { lastPart, parseArn } from '../../../core/arn.js';
 import { printableName } from '../../../core/text/printable-text.js';
 import { Notice } from '../components/layout.js';
 import { formatDateTime, plural } from '../state/format.js';
-
-/** Identifies each loss. A key can lose its material first, and be destroyed later. */
-export const listLosses = ({
-  destroyed,
-  postponed,
-  overdueBackups = [],
-}: ClockEffects): string[] => [
-  ...[destroyed, postponed].flatMap((losses) => [
-    ...(losses?.keys ?? []).map(({ arn }) => `key ${arn}`),
-    ...(losses?.materials ?? []).map(({ arn }) => `material ${arn}`),
-  ]),
-  ...(destroyed?.backups ?? []),
-  ...overdueBackups.map(({ id }) => `overdue ${id}`),
-];
 
 function nameKey({ arn, aliases }: NamedKmsKey) {
   // the regions of a multi-Region key share its id

@@ -75,7 +75,7 @@ function Aliases({ details: key }: Props) {
   const remove = (AliasName: string) =>
     [
       AliasName,
-      change(key, ['DeleteAlias', { AliasName }], 'keyspan key alias remove', AliasName),
+      change(key, ['DeleteAlias', { AliasName }, key.id], 'keyspan key alias remove', AliasName),
       [`Remove ${AliasName}?`, 'Requests that name the key by this alias will fail.'],
     ] as const;
   // the address may name the key by the alias that is gone
@@ -115,6 +115,7 @@ function Tags({ details: key }: Props) {
     return [
       `${tag}=${text}`,
       change(key, ['UntagResource', request], sh`keyspan key untag ${key.id}`, tag),
+      [`Remove the tag ${tag}?`, 'Policies that test it may then allow or deny other requests.'],
     ] as const;
   });
   // `key tag` ends the name at the first equals sign

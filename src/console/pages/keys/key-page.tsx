@@ -1,6 +1,7 @@
 import { shortenArn } from '../../../core/arn.js';
 import { formatConstraints } from '../../../protocol/aws/grant-constraints.js';
 import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-actions.js';
+import { describeRelatedDeletion } from '../../../protocol/keyspan/related-deletion.js';
 import { startLoad } from '../cluster/cluster-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import { CopyButton } from '../components/command.js';
@@ -77,7 +78,8 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
   const notSymmetric = key.spec !== 'SYMMETRIC_DEFAULT' && 'This needs a symmetric encryption key.';
   const consequence =
     'If you may need the key again, disable it instead. The key stops working now. After 30 ' +
-    'days it is destroyed, and nothing that it encrypted can be read again.';
+    'days it is destroyed, and nothing that it encrypted can be read again. ' +
+    describeRelatedDeletion(key);
   return (
     <>
       <ActionButton

@@ -38,3 +38,14 @@ describe.each([
     expect(saved).toEqual({});
   });
 });
+
+test('DeleteAlias that names a key spares an alias that has moved to another one', async () => {
+  await using at = await KmsFixture.open();
+  const [shown, other] = [await at.createKey(), await at.createKey()];
+  const AliasName = 'alias/app';
+  await at.call('CreateAlias', { AliasName, TargetKeyId: other.KeyId });
+  const remove = (replaces: string) =>
+    at.kms.perform('DeleteAlias', { AliasName }, 'json', ROOT, { ...newCall(), replaces }, 'test');
+  await expect(remove(shown.KeyId)).rejects.toMatchObject({ code: 'ConflictException' });
+  await expect(remove(other.KeyId)).resolves.toEqual({});
+});
