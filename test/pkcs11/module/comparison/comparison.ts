@@ -34,6 +34,12 @@ const GUARDED: Readonly<Record<string, number>> = {
 const isPrecaution = (call: Call, code: number): boolean =>
   call.followsMistake && GUARDED[call.name] === code;
 
+/** The HSMs use Node's OpenSSL, which answers bad PKCS #1 padding with random bytes. Older ones fail. */
+const isImplicitRejection = (call: Call, expected: string, actual: string): boolean =>
+  call.mayHaveBadPadding === true &&
+  getCode(expected) === CKR.GENERAL_ERROR &&
+  getCode(actual) === CKR.OK;
+
 function describe(call: Call, results: string | undefined): string {
   if (results === undefined) return 'a crash';
   const code = getCode(results);
@@ -168,6 +174,7 @@ export class Comparison implements AsyncDisposable {
     }
     if (call.hasDanglingPointer && !isDone) return true;
     if (isPrecaution(call, getCode(actual)) && getCode(expected) !== CKR.OK) return true;
+    if (isImplicitRejection(call, expected, actual)) return true;
     if (isDone && call.proves !== undefined) this.provenMechanisms.add(call.proves);
     if (call.name === 'C_GetMechanismList') this.#noteMechanisms(expected);
     return describe(call, expected) === describe(call, actual);

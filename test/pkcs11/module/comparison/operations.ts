@@ -149,7 +149,8 @@ export function roundTrip(script: Script, use: Use, afterInit?: (script: Script)
   } else if (verb === 'Encrypt') {
     start(script, use, 'Decrypt');
     afterInit?.(script);
-    fetchResult(script, 'C_Decrypt', [result(0)], output(1, RESULT_BYTES));
+    const call = fetchResult(script, 'C_Decrypt', [result(0)], output(1, RESULT_BYTES));
+    call.mayHaveBadPadding = type === CKM.RSA_PKCS && call.followsMistake;
   }
 }
 

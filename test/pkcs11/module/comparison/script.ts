@@ -8,6 +8,8 @@ export interface Call {
   readonly hasDanglingPointer: boolean;
   /** this call or an earlier one of its scenario has a wrong argument */
   readonly followsMistake: boolean;
+  /** it decrypts with CKM_RSA_PKCS after a mistake */
+  mayHaveBadPadding?: boolean;
   /** the mechanism that has worked if this call succeeds */
   proves?: number | undefined;
   /** removes from the results what may differ */
