@@ -94,7 +94,7 @@ test(
       .filter((path) => /^(?:@[^/]+\/)?[^/]+\/package\.json$/.test(path))
       .map((path) => JSON.parse(readFileSync(join(root, 'node_modules', path), 'utf8')))
       .map(({ name, version }) => `pkg:npm/${name}@${version}`);
-    expect(installed.length).toBeGreaterThan(5);
+    expect(installed).toContainEqual(expect.stringContaining('pkg:npm/ws@'));
     const bundled = await readValidSbom(packageFile(SBOM));
     const expected = [
       ...installed,

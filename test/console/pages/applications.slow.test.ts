@@ -71,7 +71,7 @@ async function openShell(): Promise<OfflineShell> {
     symlinkSync(packageFile(name), join(shell.folder, name));
   return shell;
 }
-const KEYSPAN = `keyspan() { '${packageFile('dist/cli/keyspan.cjs')}' "$@"; }`;
+const KEYSPAN = `keyspan() { '${process.execPath}' '${packageFile('dist/cli/keyspan.cjs')}' "$@"; }`;
 
 test('the lines on the Connect page work, and secrets are sent only on request', async () => {
   const { endpoints, account } = await fixture.daemon.status();

@@ -107,6 +107,8 @@ const comparable = (pattern?: string) => pattern?.replace('\\u10000-\\u10FFFF', 
 
 /** Limits that only the action's documentation has. */
 const DOCUMENTED_MAX: Readonly<Record<string, number>> = { 'AssumeRole.Policy': 2_048 };
+/** A seeded access key may have a shorter id than AWS gives. */
+const OWN_MIN: Readonly<Record<string, number>> = { AccessKeyId: 3 };
 
 test.each([
   ['iam', IAM_REQUESTS],
@@ -120,9 +122,10 @@ test.each([
       const model = shapes[input?.members?.[name]?.shape ?? ''];
       expect.soft(model, `${action}.${name}`).toBeDefined();
       const limit = DOCUMENTED_MAX[`${action}.${name}`] ?? model?.max;
+      const least = OWN_MIN[name] ?? model?.min ?? 0;
       expect
         .soft([min ?? 0, max, pattern?.text, required], `${action}.${name}`)
-        .toEqual([model?.min ?? 0, limit, comparable(model?.pattern), needed.includes(name)]);
+        .toEqual([least, limit, comparable(model?.pattern), needed.includes(name)]);
     }
     expect(Object.keys(members), action).toEqual(expect.arrayContaining([...needed]));
   }
