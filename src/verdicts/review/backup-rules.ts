@@ -39,16 +39,16 @@ function describeUnsavedKeys(given: Case): string | undefined {
   if (!keys) return undefined;
   const latest = findBestBackup(given, 'here');
   const lacking = listLacking(keys, latest?.untilMs ?? 0);
-  const sentences: string[] = [];
+  const messages: string[] = [];
   if (lacking.length > 0) {
     const start = latest
       ? `The latest backup, ${nameBackup(latest.backup)}, lacks`
       : 'No READY backup in this region has';
-    sentences.push(`${start} ${nameKeys(lacking)}.`);
+    messages.push(`${start} ${nameKeys(lacking)}.`);
   }
-  if (latest) sentences.push(...describeDoubts(given, keys, latest));
-  if (keys.gap) sentences.push(`The review ${describeGap('the latest backup', keys.gap)}.`);
-  return sentences.join(' ') || undefined;
+  if (latest) messages.push(...describeDoubts(given, keys, latest));
+  if (keys.gap) messages.push(`The review ${describeGap('the latest backup', keys.gap)}.`);
+  return messages.join(' ') || undefined;
 }
 
 /** Without an active HSM, only the newest backup has all keys. */

@@ -106,11 +106,11 @@ function describeUncopiedKeys(given: Case): string | undefined {
   const copy = findBestBackup(given, 'elsewhere');
   if (!keys || !copy) return undefined;
   const lacking = findShortfall(given, keys, copy) ? [] : listLacking(keys, copy.untilMs);
-  const sentences = [...describeDoubts(given, keys, copy)];
+  const messages = [...describeDoubts(given, keys, copy)];
   if (lacking.length > 0) {
-    sentences.unshift(`The newest copy, ${nameBackup(copy.backup)}, lacks ${nameKeys(lacking)}.`);
+    messages.unshift(`The newest copy, ${nameBackup(copy.backup)}, lacks ${nameKeys(lacking)}.`);
   }
-  return sentences.join(' ') || undefined;
+  return messages.join(' ') || undefined;
 }
 
 const unlessAnchor = (given: Case): string | false =>

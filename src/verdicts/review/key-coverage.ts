@@ -164,7 +164,7 @@ function listPossiblyCopied(
   return later.filter((key) => isOlderThan(key, untilMs));
 }
 
-/** @returns sentences about the keys that a backup may lack, although no date shows that */
+/** @returns messages about the keys that a backup may lack, although no date shows that */
 export function* describeDoubts(given: Case, keys: StoreKeys, best: Coverage): Iterable<string> {
   const copied = listPossiblyCopied(given, keys, best);
   if (copied.length > 0) {
