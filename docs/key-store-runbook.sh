@@ -134,6 +134,7 @@ for STAGE; do
   say "$STAGE"
   if [[ $STAGE != ca ]]; then announce_stage; fi
   step 'checking its input'
+  OLD_CLUSTER=${CLUSTER:-}
   "stage_$STAGE"
   ((${#REMAINING_STAGES[@]} == 1)) || REMAINING_STAGES=("${REMAINING_STAGES[@]:1}")
 done

@@ -1,10 +1,14 @@
 # The variables, files and passwords that the stages need.
 
-# need VARIABLE MEANING
-need() { [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."; }
+# need VARIABLE MEANING [FILE]: an earlier stage may have left the value in the file
+need() {
+  recall "$1" "${3:-}"
+  [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."
+}
 # check_format VARIABLE PATTERN DESCRIPTION
 check_format() { [[ ${!1:-} =~ ^($2)?$ ]] || fail "$1 must be $3."; }
 check_variables() {
+  local switch
   check_format CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
   check_format NEW_CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
   check_format BACKUP 'backup-[a-z0-9]+' "a backup's id"
@@ -14,9 +18,7 @@ check_variables() {
   check_format STORE_NAME '[A-Za-z0-9_-]+' 'a name of letters, digits, - and _'
   check_format KEYS '[A-Za-z0-9_-]+( +[A-Za-z0-9_-]+)*' 'names of letters, digits, - and _, separated by spaces'
   check_format REFERENCES '0x[0-9a-f]+( +0x[0-9a-f]+)*' "keys' references, separated by spaces"
-  check_format VERIFY_HSM 'yes|no' 'yes or no'
-  check_format ALLOW_SHORT_CERTIFICATE 'yes|no' 'yes or no'
-  check_format ALLOW_LONG_CHAIN 'yes|no' 'yes or no'
+  for switch in VERIFY_HSM ALLOW_SHORT_CERTIFICATE ALLOW_LONG_CHAIN; do check_format "$switch" 'yes|no' 'yes or no'; done
 }
 # The AWS CLI wants file:// before a file's name, so operators write it in these variables too.
 strip_file_schemes() {

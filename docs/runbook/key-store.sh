@@ -73,6 +73,11 @@ renew_kms_user() {
   administer user "user $action --username kmsuser --role crypto-user" "$secret"
   require_consistency
 }
+reset_kms_user() {
+  reach
+  need_admin
+  renew_kms_user
+}
 # Nothing shows whether a password has arrived, but it does no harm to send it again.
 update_password() {
   step "updating the password of $STORE"
@@ -112,9 +117,7 @@ repair_store() {
   disconnect_store
   [[ $error =~ ^(INVALID_CREDENTIALS|USER_LOCKED_OUT|USER_NOT_FOUND|USER_LOGGED_IN)$ ]] || return 0
   await_hsms
-  reach
-  need_admin
-  renew_kms_user
+  reset_kms_user
   update_password
 }
 # describe_kms_key ID: prints the key's metadata, or nothing if the key does not exist or you may not describe it

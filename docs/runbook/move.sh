@@ -7,8 +7,7 @@ require_hsm() {
 }
 need_both_clusters() {
   need CLUSTER "the old cluster's id"
-  recall NEW_CLUSTER "replacement-of-$CLUSTER"
-  need NEW_CLUSTER "the new cluster's id, unless the stage restore has run in this folder"
+  need NEW_CLUSTER "the new cluster's id, unless the stage restore has run in this folder" "replacement-of-$CLUSTER"
   [[ $NEW_CLUSTER != "$CLUSTER" ]] || fail 'CLUSTER and NEW_CLUSTER must differ.'
   step 'describing the clusters'
   on "$NEW_CLUSTER" await_hsms
@@ -146,8 +145,7 @@ switch_store() {
   on "$NEW_CLUSTER" switch_cluster
 }
 need_store() {
-  recall STORE store-id
-  need STORE "the key store's id"
+  need STORE "the key store's id" store-id
   step "describing $STORE"
   read_store
 }
@@ -201,7 +199,6 @@ summarize_preparation() {
 }
 stage_prepare() {
   need_store
-  OLD_CLUSTER=${CLUSTER:-}
   need_store_on_either_cluster
   if on "$NEW_CLUSTER" has_store; then echo "$STORE already uses $NEW_CLUSTER, so there is nothing to prepare." && return 0; fi
   rm -f "$WORK"/{proved,untested}
@@ -210,7 +207,6 @@ stage_prepare() {
 }
 stage_move() {
   need_store
-  OLD_CLUSTER=${CLUSTER:-}
   if [[ -f disconnected-$STORE ]]; then OUTAGE=inherited && touch "$WORK/disconnected"; fi
   need_store_on_either_cluster
   if has_store; then switch_store; else OUTAGE=inherited; fi

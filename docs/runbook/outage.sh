@@ -17,10 +17,8 @@ return_to_old_cluster() {
   await_hsms
   (($(list_active_zones | wc -l) > 1)) || fail "The store cannot return to $CLUSTER, because KMS needs active HSMs in two zones."
   echo "Returning $STORE to $CLUSTER."
-  reach
-  need_admin
   # KMS has replaced its password for this cluster with that for the new one.
-  renew_kms_user
+  reset_kms_user
   disconnect_store
   switch_cluster
   connect_store

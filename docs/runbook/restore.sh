@@ -93,7 +93,6 @@ compare_sizes() {
 }
 stage_restore() {
   need CLUSTER "the old cluster's id"
-  OLD_CLUSTER=$CLUSTER
   read_cluster
   [[ -f size-of-$CLUSTER ]] || is_gone || remember "size-of-$CLUSTER" "$(count_hsms)"
   announce_hsms

@@ -157,8 +157,7 @@ stage_cluster() {
 # admins, store and keys
 
 use_cluster() {
-  recall CLUSTER cluster-id
-  need CLUSTER "the cluster's id, unless the stage cluster has run in this folder"
+  need CLUSTER "the cluster's id, unless the stage cluster has run in this folder" cluster-id
   await_hsms
   [[ $(field .State) == ACTIVE ]] || fail "$CLUSTER is not an active cluster in $AWS_REGION. Run the stage cluster first."
 }
@@ -201,9 +200,7 @@ stage_store() {
     # A new password for kmsuser would break that store.
     if find_store CloudHsmClusterId "$CLUSTER"; then fail "$CLUSTER already backs the key store $(store_field .CustomKeyStoreName)."; fi
     need_trust_anchor
-    reach
-    need_admin
-    renew_kms_user
+    reset_kms_user
     step "creating the key store $STORE_NAME"
     aws kms create-custom-key-store --custom-key-store-name "$STORE_NAME" --cloud-hsm-cluster-id "$CLUSTER" \
       --trust-anchor-certificate "file://$CLUSTER_CA" --key-store-password "file://$WORK/kmsuser" > /dev/null
@@ -245,8 +242,7 @@ ensure_kms_key() {
 stage_keys() {
   local name
   need KEYS 'a name for each KMS key, separated by spaces'
-  recall STORE store-id
-  need STORE "the key store's id, unless the stage store has run in this folder"
+  need STORE "the key store's id, unless the stage store has run in this folder" store-id
   for name in $KEYS; do ensure_kms_key "$name"; done
 }
 # It fails if you may not describe the store and its cluster.
