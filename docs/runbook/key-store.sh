@@ -126,3 +126,8 @@ describe_kms_key_once() {
   aws kms describe-key --key-id "$1" --output json --query KeyMetadata 2> "$WORK/errors" ||
     [[ $(find_result $?) =~ ^refused\ (NotFound|AccessDenied)Exception$ ]] || fail "$(cat "$WORK/errors")"
 }
+describe_store_keys() {
+  local ids id
+  ids=$(runbook_retry query 'Keys[].KeyId' kms list-keys)
+  for id in $ids; do describe_kms_key "$id"; done | jq --arg store "$STORE" 'select(.CustomKeyStoreId == $store)'
+}

@@ -17,9 +17,8 @@ note_lack() {
 # Prints the KMS keys of the store whose material is in neither cluster, unless the operator has given them up or accepted them.
 list_unrecovered_keys() {
   local arn
-  for arn in $(runbook_retry query 'Keys[].KeyArn' kms list-keys); do
-    if grep -qF "\"$arn\"" "$WORK"/{source,target}-keys || is_excused "$arn"; then continue; fi
-    [[ -z $(find_key_state "$arn") ]] || echo "  $arn"
+  describe_store_keys | jq -r .Arn | while read -r arn; do
+    grep -qF "\"$arn\"" "$WORK"/{source,target}-keys || is_excused "$arn" || echo "  $arn"
   done
 }
 copy_lost_keys() {

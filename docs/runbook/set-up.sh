@@ -214,12 +214,7 @@ stage_store() {
 }
 # find_kms_key DESCRIPTION: finds the key of a run that was interrupted before it created the alias
 find_kms_key() {
-  local ids id
-  ids=$(runbook_retry query 'Keys[].KeyId' kms list-keys)
-  for id in $ids; do
-    describe_kms_key "$id" | jq -r --arg store "$STORE" --arg description "$1" \
-      'select(.CustomKeyStoreId == $store and .Description == $description and .KeyState != "PendingDeletion").KeyId'
-  done | sed -n 1p
+  describe_store_keys | jq -r --arg description "$1" 'select(.Description == $description and .KeyState != "PendingDeletion").KeyId' | sed -n 1p
 }
 ensure_kms_key() {
   local description="$1, created by $TAG" found id=''
