@@ -90,7 +90,7 @@ print_repetition() {
 }
 print_next_command() {
   if [[ -e $WORK/next ]]; then cat "$WORK/next" && return 0; fi
-  if [[ $STAGE =~ ^(prepare|move)$ && -s $WORK/store && $(store_state) == DISCONNECTED ]]; then
+  if [[ $STAGE =~ ^(prepare|move)$ && -s $WORK/store && $(store_state) == DISCONNECTED ]] && ! on "$(store_field .CloudHsmClusterId)" is_known_dead; then
     echo "$STORE is disconnected, so none of its keys works. To connect it to $(store_field .CloudHsmClusterId) again, run:"
     echo "  ${PROFILE}aws kms connect-custom-key-store --region $AWS_REGION --custom-key-store-id $STORE"
   fi

@@ -15,6 +15,8 @@ count_hsms() { field '.Hsms // [] | length'; }
 count_active_hsms() { field '[.Hsms[]? | select(.State == "ACTIVE")] | length'; }
 list_active_zones() { field '[.Hsms[]? | select(.State == "ACTIVE").AvailabilityZone] | unique[]'; }
 is_gone() { [[ $(field .State) =~ ^(null|DELETED)$ ]]; }
+# It goes by the last description, if there is one, because a request that gets no answer must not prolong an outage.
+is_known_dead() { [[ -s $WORK/$CLUSTER && $(count_active_hsms) == 0 ]]; }
 require_cluster() {
   read_cluster
   if is_gone; then fail "$CLUSTER is deleted, or is not in $AWS_REGION."; fi

@@ -94,6 +94,7 @@ connect_store() {
   local connecting
   connecting="$(is_on_cluster) and (.ConnectionState | startswith(\"DISCONNECT\") | not)"
   step "connecting $STORE to $CLUSTER"
+  if is_known_dead; then fail "KMS cannot connect $STORE to $CLUSTER, which has no active HSM."; fi
   await_store "$(is_on_cluster)"
   if [[ $(store_state) != CONNECTED ]]; then repair_store; fi
   if [[ $(store_state) != CONNECTED ]] || may_be_disconnected; then

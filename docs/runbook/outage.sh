@@ -68,7 +68,7 @@ end_outage() {
 # The terminal or the reader of a pipe may be gone. tee then goes on writing to the log, so that no command fails for its output.
 end_outage_with_log() {
   local log=move-$STORE.log
-  local notice="The move has stopped, so the script reconnects $STORE. It ignores Ctrl-C until then, and writes to $log too."
+  local notice="The move has stopped, so the script reconnects $STORE if it can. It ignores Ctrl-C until then, and writes to $log too."
   if ! (echo "$notice") 2> /dev/null; then
     if (: > /dev/tty) 2> /dev/null; then exec > /dev/tty; else exec >&2; fi
     (echo "$notice") 2> /dev/null
