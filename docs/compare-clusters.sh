@@ -60,14 +60,14 @@ print_answer() {
   echo
   [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
   if [[ -s $WORK/lost-keys ]]; then advise_on_lost_keys; fi
-  [[ $QUESTION == move || -z $GIVE_UP_KEYS ]] || echo 'Note: GIVE_UP_KEYS applies only to a move, and has changed nothing here.'
+  [[ -n $STORE || -z $GIVE_UP_KEYS ]] || echo 'Note: GIVE_UP_KEYS has changed nothing, because no key store uses these clusters.'
   [[ $QUESTION != go ]] || echo "AWS's CLI cannot list stored certificates. If you use certificate storage, compare those with PKCS #11."
   case $QUESTION-$ANSWER in
     go-yes) echo "Yes: $OLD may go, because $NEW lacks nothing that was compared$EXCEPTION. Keep its last backup." ;;
     go-no) echo "No: keep $OLD." ;;
     move-yes) echo "Yes: $STORE may move to $NEW$LOSS$EXCEPTION." ;;
     move-no) echo "No: do not move $STORE to $NEW." ;;
-    try-yes) echo "Yes: every KMS key of $STORE works on $NEW$EXCEPTION." ;;
+    try-yes) echo "Yes: every KMS key of $STORE works on $NEW$LOSS$EXCEPTION." ;;
     try-no) echo "No: not every KMS key of $STORE was seen working on $NEW." ;;
   esac
 }

@@ -18,12 +18,12 @@ keys     KEYS                                   creates a KMS key and an alias f
 restore  CLUSTER [BACKUP] [SUBNETS]             creates a new cluster from a backup
 prepare  the same as move                       copies what the new cluster lacks, and tries a move up to its outage
 move     CLUSTER STORE [NEW_CLUSTER] [ACCEPT]   does the same, and then moves the key store to the new cluster
-         [GIVE_UP_KEYS]
 gate     CLUSTER [NEW_CLUSTER] [ACCEPT]         says whether the old cluster may go
 retire   CLUSTER [NEW_CLUSTER] [ACCEPT]         DELETES the old cluster, if the gate says yes. It asks for its id first
 recover  CLUSTER BACKUP [STORE] [REFERENCES]    copies lost key material from a backup into the cluster
 
 Run all stages in one folder, where they keep keys, certificates and ids. After an interruption, run the same stage again.
+The stages from prepare on also take GIVE_UP_KEYS, with the KMS keys whose material is lost for good.
 To call off a replacement, run retire with the two clusters swapped. Without a terminal, retire needs the id in DELETE_CLUSTER.
 The script asks for the passwords that it needs, unless you export PASSWORD_OF_NAME, with the name in capitals.
 The exit code is 0 for success, 1 if a comparison says no, and 2 after an error.'

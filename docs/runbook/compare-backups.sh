@@ -53,8 +53,7 @@ print_backups() {
 
 # Whether the store's present cluster is known to be no source for the material in $WORK/lost-keys
 is_lost_there() {
-  # AWS does not document that an admin's list has the keys of kmsuser, so a list without any of them proves nothing.
-  if [[ $STORE_CLUSTER == "$NEW" || ($OLD == "$STORE_CLUSTER" && -s $WORK/$OLD.material) ]]; then return 0; fi
+  if [[ $STORE_CLUSTER == "$NEW" ]] || { [[ $OLD == "$STORE_CLUSTER" ]] && shows_material "$OLD"; }; then return 0; fi
   optionally read_cluster "$STORE_CLUSTER" && ! has_active_hsm "$STORE_CLUSTER"
 }
 advise_on_lost_keys() {

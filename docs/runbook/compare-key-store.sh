@@ -55,6 +55,8 @@ list_material() {
     LC_ALL=C sort > "$WORK/$1.labels"
 }
 is_listed() { [[ -e $WORK/$1.material ]]; }
+# AWS does not document that an admin's list has the keys of kmsuser, so a list without any of them proves nothing.
+shows_material() { [[ -s $WORK/$1.material ]]; }
 # find_material CLUSTER ARN: prints the references that have this label
 find_material() { if is_listed "$1"; then awk -v arn="$2" '$1 == arn { print $2 }' "$WORK/$1.material"; fi; }
 # Any key can have an ARN as its label, so the reference must be that in the old cluster, if that is known.
@@ -65,10 +67,12 @@ lacks_material() {
   copies=$(find_material "$NEW" "$1")
   [[ -z $copies ]] || { [[ -n $originals ]] && grep -qvxF "$copies" <<< "$originals"; }
 }
+# is_lost_in_old ARN: only then does a key that is given up let the old cluster go
+is_lost_in_old() { shows_material "$OLD" && [[ -z $(find_material "$OLD" "$1") ]]; }
 report_missing_material() {
   local reference originals
   originals=$(find_material "$OLD" "$1")
-  if [[ -n ${GIVEN_UP[$1]:-} ]]; then
+  if [[ -n ${GIVEN_UP[$1]:-} ]] && { [[ $QUESTION != go ]] || is_lost_in_old "$1"; }; then
     echo "Given up: $1, which will not work on $NEW."
     if [[ -n $originals ]]; then echo "  $OLD still has its material."; else echo '  The script has not looked for it in backups.'; fi
     LOSS=', without the keys that you have given up'
@@ -79,6 +83,8 @@ report_missing_material() {
     echo "  $OLD still has it, so it only needs to be copied."
   elif [[ $QUESTION == move ]]; then
     echo "$1" >> "$WORK/lost-keys"
+  elif is_lost_in_old "$1"; then
+    echo "  $OLD lacks it too. If no backup has it and you give the key up, add its ARN to GIVE_UP_KEYS, and repeat the command."
   fi
   for reference in $originals; do
     advise_copy admin "$OLD_ADMIN" "$NEW_ADMIN" key replicate --filter "key-reference=$reference"
@@ -129,9 +135,8 @@ try_kms_keys() {
   echo "KMS keys of $STORE that work: $(grep -c ' working$' "$WORK/trials" || true). Add key-trials.json to the evidence of a review."
 }
 # A key that is in the store has its material in the store's cluster. So if NEW has all of that, no key in doubt can be lost.
-# AWS does not document that an admin's list has the keys of kmsuser, so the list must show one of them.
 has_all_material() {
-  [[ $QUESTION == move && $OLD == "$STORE_CLUSTER" && -s $WORK/$OLD.material ]] || return 1
+  [[ $QUESTION == move && $OLD == "$STORE_CLUSTER" ]] && shows_material "$OLD" || return 1
   grep -qFf <(awk '$2 != "AccessDeniedException" && $2 != "UnknownKeyStore" { print $1 " " }' "$WORK/kms-keys") "$WORK/$OLD.material" &&
     ! grep -qvxFf "$WORK/$NEW.material" "$WORK/$OLD.material"
 }
@@ -188,13 +193,13 @@ check_store() {
   list_kms_keys
   list_material "$NEW" "$NEW_ADMIN"
   on_old_cluster list_material "$OLD" "$OLD_ADMIN"
+  read_given_up
   if [[ ! -s $WORK/kms-keys && -s $WORK/$NEW.material ]]; then
     object "Not seen: any KMS key of $STORE, although $NEW has the material of some."
   fi
   if [[ $QUESTION != try ]]; then check_kms_user; fi
   if [[ $QUESTION == move ]]; then
     check_store_state
-    read_given_up
     check_material
     check_enforcement
   elif [[ $STORE_CLUSTER == "$NEW" && $STORE_STATE == CONNECTED ]]; then
