@@ -32,8 +32,7 @@ reach_source() {
 }
 prepare_copying() {
   SOURCE=$CLUSTER TARGET=$NEW_CLUSTER ADMIN='' ANSWERING_CLUSTER=''
-  if reach_source; then ANSWERING_CLUSTER=$CLUSTER; fi
-  if [[ -n $ANSWERING_CLUSTER ]]; then find_admin; fi
+  if reach_source; then ANSWERING_CLUSTER=$CLUSTER && find_admin; fi
   SOURCE_ADMIN=$ADMIN
   [[ -n $ADMIN ]] || echo "Nothing is copied from $CLUSTER, because that needs an HSM that answers, and the password of an unlocked admin."
   on "$TARGET" reach_keys
