@@ -10,9 +10,9 @@ read_history() (
   attempt_aws cloudhsmv2 describe-backups && mv "$WORK/output" "$WORK/all-backups"
 )
 # Prints lines of "BACKUP CLUSTER OLDER", with each related cluster's newest backup, and how many older ones may have the material too.
-# AWS soon stops listing a deleted cluster. It is then known only as the source of a backup, or from a tag of the runbook.
+# AWS soon stops listing a deleted cluster. It is then known only as the source of a backup, from a tag, or from the file temporary-clusters.
 find_backups() {
-  jq -rn --arg new "$NEW" --arg old "$STORE_CLUSTER" --slurpfile dates "$WORK/creation-dates" \
+  jq -rn --arg new "$NEW" --arg old "$STORE_CLUSTER" --arg noted "$(grep -s . temporary-clusters || true)" --slurpfile dates "$WORK/creation-dates" \
     --slurpfile clusters "$WORK/all-clusters" --slurpfile backups "$WORK/all-backups" "$DEFINITIONS"'
     def offset: capture("(?<sign>[+-])(?<h>..):(?<m>..)\\z") | ((.h | tonumber) * 3600 + (.m | tonumber) * 60) * (if .sign == "-" then -1 else 1 end);
     def seconds: if type == "number" then floor else (.[:19] + "Z" | fromdate) - (offset // 0) end;
@@ -26,7 +26,7 @@ find_backups() {
       ] as $links
     | [$clusters[], $backups[] | select(any(.TagList[]?; .Key == "key-store-runbook" and (.Value | startswith("recovers ")))).ClusterId] as $temporary
     | def grow: . as $known | ([.[], ($links[] | select(. - $known != .)[] | strings)] | unique) | if . == $known then . else grow end;
-      (([$new] | grow) - ($temporary - [$old])) as $related
+      (([$new] | grow) - ($temporary + ($noted | split("\n")) - [$old])) as $related
     | [$backups[] | select(.ClusterId != $new and .BackupId != $target.SourceBackupId and ([.ClusterId] - $related == []))
       | select(.BackupState != "DELETED" and (.CreateTimestamp | seconds) >= ($dates | map(seconds) | min))]
     | group_by(.ClusterId) | map(sort_by(.CreateTimestamp)) | sort_by(.[-1].CreateTimestamp) | reverse[]

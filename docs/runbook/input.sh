@@ -79,21 +79,20 @@ warn_of_quoting() {
   echo "Warning: $1 has characters that need quotes in cloudhsm-cli interactive, and AWS does not document quoting there." >&2
   echo 'A password that is read wrongly can lock its user. Prefer letters, digits, _ and -, beginning with a letter or digit.' >&2
 }
-# name_password USER: a restored cluster has the passwords of its backup, so it can have variables of its own
+# A restored cluster has the passwords of its backup, so it can have variables of its own, which begin with this.
+password_prefix() { case $CLUSTER in "${CLONE:-}") echo BACKUP_ ;; "${NEW_CLUSTER:-}") echo NEW_ ;; esac; }
 name_password() {
-  local usual=PASSWORD_OF_${1^^} special=''
-  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then special=NEW_$usual; fi
-  if [[ $CLUSTER == "${CLONE:-}" ]]; then special=BACKUP_$usual; fi
-  if [[ -n $special && -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
+  local usual=PASSWORD_OF_${1^^} special
+  special=$(password_prefix)$usual
+  if [[ -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
 }
 # explain_login USER: for an error that may be a refused login
 explain_login() {
   local variable
   variable=$(name_password "$1")
   echo "If the login has failed, check $variable first, because wrong passwords lock a user."
-  [[ $variable == PASSWORD_OF_* ]] || return 0
-  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export NEW_$variable."; fi
-  if [[ $CLUSTER == "${CLONE:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export BACKUP_$variable."; fi
+  [[ $variable == PASSWORD_OF_* && -n $(password_prefix) ]] || return 0
+  echo "$CLUSTER has the passwords of its backup. If this one differs, export $(password_prefix)$variable."
 }
 password() {
   local variable

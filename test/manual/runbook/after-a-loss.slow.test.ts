@@ -24,7 +24,9 @@ function run(script: string, files: Record<string, string | undefined>, variable
 const STAGES = `fail() { printf '%s\\n' "$@" >&2; exit 2; }
   trap 'exit 2' ERR
   WORK=. STORE=cks-shop WAIT_TIMEOUT=0
-  for part in common clusters key-store move outage recover; do source "$DOCS/runbook/$part.sh"; done
+  for part in "$DOCS"/runbook/{common,clusters,key-store,move,outage,recover}.sh; do
+    source "$part"
+  done
   find_result() { runbook_classify "$1" "$(< errors)"; }
   step() { :; }`;
 

@@ -31,8 +31,12 @@ const backup = (ClusterId: string, CreateTimestamp: number, more = {}) => ({
 });
 const TEMPORARY = { SourceBackupId: 'backup-100', ...tagged('recovers new') };
 
-async function suggest(clusters: object[], backups: object[], STORE_CLUSTER = 'old') {
-  const folder = temporaryDirectory();
+async function suggest(
+  clusters: object[],
+  backups: object[],
+  STORE_CLUSTER = 'old',
+  folder = temporaryDirectory(),
+) {
   const answers = {
     'describe-key': { KeyMetadata: { CreationDate: KEY_CREATED } },
     'describe-clusters': { Clusters: [cluster('old'), cluster('new'), ...clusters] },
@@ -52,6 +56,15 @@ test.each([
   const withUsefulBackup = await suggest(clusters, [backup('old', 300), itsBackup]);
   expect(withUsefulBackup).toContain('BACKUP=backup-300');
   expect(withUsefulBackup).not.toContain('backup-400');
+});
+
+test('a deleted cluster has no tags, but the folder knows that it was temporary', async () => {
+  const folder = temporaryDirectory();
+  const suggestThere = () =>
+    suggest([cluster('other', { State: 'DELETED' })], [backup('other', 400)], 'old', folder);
+  expect(await suggestThere()).toContain('BACKUP=backup-400');
+  writeFileSync(join(folder, 'temporary-clusters'), 'earlier\nother\n');
+  expect(await suggestThere()).toContain('no other backup');
 });
 
 test.each([
