@@ -34,7 +34,7 @@ test('the printed commands lead through a disaster', MANY_STEPS, async () => {
 
   const refused = await runInNewShell(findCommand(recovered.output, `CLUSTER=${old}`));
   expect(refused).toMatch(/No: do not move[^]*exit code 1$/);
-  expect(refused).toContain('no other backup of a known related cluster');
+  expect(refused).not.toContain(findCommand(recovered.output, 'CLUSTER=').match(/cluster-\w+/)![0]);
 
   const denial = { action: 'kms:UpdateCustomKeyStore', error: 'AccessDeniedException' };
   await rehearsal.keyspan.fault(denial);
