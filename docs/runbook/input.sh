@@ -1,10 +1,14 @@
 # The variables, files and passwords that the stages need.
 
-# need VARIABLE MEANING
-need() { [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."; }
+# need VARIABLE MEANING [FILE]: an earlier stage may have left the value in the file
+need() {
+  recall "$1" "${3:-}"
+  [[ -n ${!1:-} ]] || fail "The stage $STAGE needs $1: $2."
+}
 # check_format VARIABLE PATTERN DESCRIPTION
 check_format() { [[ ${!1:-} =~ ^($2)?$ ]] || fail "$1 must be $3."; }
 check_variables() {
+  local switch
   check_format CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
   check_format NEW_CLUSTER 'cluster-[a-z0-9]+' "a cluster's id"
   check_format BACKUP 'backup-[a-z0-9]+' "a backup's id"
@@ -14,9 +18,7 @@ check_variables() {
   check_format STORE_NAME '[A-Za-z0-9_-]+' 'a name of letters, digits, - and _'
   check_format KEYS '[A-Za-z0-9_-]+( +[A-Za-z0-9_-]+)*' 'names of letters, digits, - and _, separated by spaces'
   check_format REFERENCES '0x[0-9a-f]+( +0x[0-9a-f]+)*' "keys' references, separated by spaces"
-  check_format VERIFY_HSM 'yes|no' 'yes or no'
-  check_format ALLOW_SHORT_CERTIFICATE 'yes|no' 'yes or no'
-  check_format ALLOW_LONG_CHAIN 'yes|no' 'yes or no'
+  for switch in VERIFY_HSM ALLOW_SHORT_CERTIFICATE ALLOW_LONG_CHAIN; do check_format "$switch" 'yes|no' 'yes or no'; done
 }
 # The AWS CLI wants file:// before a file's name, so operators write it in these variables too.
 strip_file_schemes() {
@@ -77,21 +79,20 @@ warn_of_quoting() {
   echo "Warning: $1 has characters that need quotes in cloudhsm-cli interactive, and AWS does not document quoting there." >&2
   echo 'A password that is read wrongly can lock its user. Prefer letters, digits, _ and -, beginning with a letter or digit.' >&2
 }
-# name_password USER: a restored cluster has the passwords of its backup, so it can have variables of its own
+# A restored cluster has the passwords of its backup, so it can have variables of its own, which begin with this.
+password_prefix() { case $CLUSTER in "${CLONE:-}") echo BACKUP_ ;; "${NEW_CLUSTER:-}") echo NEW_ ;; esac; }
 name_password() {
-  local usual=PASSWORD_OF_${1^^} special=''
-  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then special=NEW_$usual; fi
-  if [[ $CLUSTER == "${CLONE:-}" ]]; then special=BACKUP_$usual; fi
-  if [[ -n $special && -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
+  local usual=PASSWORD_OF_${1^^} special
+  special=$(password_prefix)$usual
+  if [[ -n ${!special:-} ]]; then echo "$special"; else echo "$usual"; fi
 }
 # explain_login USER: for an error that may be a refused login
 explain_login() {
   local variable
   variable=$(name_password "$1")
   echo "If the login has failed, check $variable first, because wrong passwords lock a user."
-  [[ $variable == PASSWORD_OF_* ]] || return 0
-  if [[ $CLUSTER == "${NEW_CLUSTER:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export NEW_$variable."; fi
-  if [[ $CLUSTER == "${CLONE:-}" ]]; then echo "$CLUSTER has the passwords of its backup. If this one differs, export BACKUP_$variable."; fi
+  [[ $variable == PASSWORD_OF_* && -n $(password_prefix) ]] || return 0
+  echo "$CLUSTER has the passwords of its backup. If this one differs, export $(password_prefix)$variable."
 }
 password() {
   local variable

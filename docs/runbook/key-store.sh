@@ -73,6 +73,11 @@ renew_kms_user() {
   administer user "user $action --username kmsuser --role crypto-user" "$secret"
   require_consistency
 }
+reset_kms_user() {
+  reach
+  need_admin
+  renew_kms_user
+}
 # Nothing shows whether a password has arrived, but it does no harm to send it again.
 update_password() {
   step "updating the password of $STORE"
@@ -89,6 +94,7 @@ connect_store() {
   local connecting
   connecting="$(is_on_cluster) and (.ConnectionState | startswith(\"DISCONNECT\") | not)"
   step "connecting $STORE to $CLUSTER"
+  if is_known_dead; then fail "KMS cannot connect $STORE to $CLUSTER, which has no active HSM."; fi
   await_store "$(is_on_cluster)"
   if [[ $(store_state) != CONNECTED ]]; then repair_store; fi
   if [[ $(store_state) != CONNECTED ]] || may_be_disconnected; then
@@ -112,9 +118,7 @@ repair_store() {
   disconnect_store
   [[ $error =~ ^(INVALID_CREDENTIALS|USER_LOCKED_OUT|USER_NOT_FOUND|USER_LOGGED_IN)$ ]] || return 0
   await_hsms
-  reach
-  need_admin
-  renew_kms_user
+  reset_kms_user
   update_password
 }
 # describe_kms_key ID: prints the key's metadata, or nothing if the key does not exist or you may not describe it
@@ -122,4 +126,9 @@ describe_kms_key() { runbook_retry describe_kms_key_once "$1"; }
 describe_kms_key_once() {
   aws kms describe-key --key-id "$1" --output json --query KeyMetadata 2> "$WORK/errors" ||
     [[ $(find_result $?) =~ ^refused\ (NotFound|AccessDenied)Exception$ ]] || fail "$(cat "$WORK/errors")"
+}
+describe_store_keys() {
+  local ids id
+  ids=$(runbook_retry query 'Keys[].KeyId' kms list-keys)
+  for id in $ids; do describe_kms_key "$id"; done | jq --arg store "$STORE" 'select(.CustomKeyStoreId == $store)'
 }

@@ -17,9 +17,8 @@ note_lack() {
 # Prints the KMS keys of the store whose material is in neither cluster, unless the operator has given them up or accepted them.
 list_unrecovered_keys() {
   local arn
-  for arn in $(runbook_retry query 'Keys[].KeyArn' kms list-keys); do
-    if grep -qF "\"$arn\"" "$WORK"/{source,target}-keys || is_excused "$arn"; then continue; fi
-    [[ -z $(find_key_state "$arn") ]] || echo "  $arn"
+  describe_store_keys | jq -r .Arn | while read -r arn; do
+    grep -qF "\"$arn\"" "$WORK"/{source,target}-keys || is_excused "$arn" || echo "  $arn"
   done
 }
 copy_lost_keys() {
@@ -60,7 +59,8 @@ stage_recover() {
   list_keys "$ADMIN" > /dev/null
   restore_like_cluster "recovers $CLUSTER"
   CLONE=$RESTORED SOURCE=$RESTORED
-  echo "$CLONE is temporary, and is billed until you delete it. When your keys work again, run:"
+  echo "$CLONE" >> temporary-clusters
+  echo "$CLONE is temporary, and is billed until you delete it. When your keys work again, run this. Add any that you give up to GIVE_UP_KEYS:"
   print_command retire CLUSTER="$CLONE" NEW_CLUSTER="$CLUSTER" DELETE_CLUSTER=
   start_restored 1
   require_clone "$CLONE"
