@@ -34,7 +34,7 @@ describe('--slow and --release', () => {
     expect(listProjects(slow)).not.toContain('[with-archive]');
     expect(listProjects(slow)).not.toContain('[through-follower]');
     expect(listProjects(release)).toEqual(
-      new Set(['[main]', '[with-archive]', '[through-follower]']),
+      new Set(['[main]', '[mocks]', '[with-archive]', '[through-follower]']),
     );
   });
 });
