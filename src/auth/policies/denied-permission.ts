@@ -5,7 +5,10 @@ import type { AccessRequest, Policies } from './evaluate.js';
 /** How the request reached the resource. A question about a permission cannot work that out. */
 const ROUTE_KEYS = ['kms:RequestAlias', 'kms:ReEncryptOnSameKey', 'kms:ViaService'];
 
-/** The beginnings of the condition keys whose values come from a request or its connection. */
+/**
+ * The beginnings of the condition keys whose values come from a request or its connection.
+ * `aws:Referer` and `aws:UserAgent` are left out, because some policies use them as passwords.
+ */
 const REQUEST_KEYS = [
   'kms:',
   's3:',
@@ -14,12 +17,15 @@ const REQUEST_KEYS = [
   'aws:source',
   'aws:vpcsourceip',
   'aws:securetransport',
-  'aws:useragent',
-  'aws:referer',
 ];
 
 /** The record has the encryption context elsewhere, and a question looks up the others. */
-const KNOWN_KEYS = ['kms:encryptioncontext', 'kms:resourcealiases', 's3:existingobjecttag/'];
+const KNOWN_KEYS = [
+  'kms:encryptioncontext',
+  'kms:resourcealiases',
+  'kms:calleraccount',
+  's3:existingobjecttag/',
+];
 
 const isFromRequest = (key: string): boolean =>
   REQUEST_KEYS.some((start) => key.startsWith(start)) &&
@@ -41,7 +47,7 @@ export function describePermission(request: AccessRequest, policies: Policies): 
   const spellings = new Map(names.map((name) => [name.toLowerCase(), name]));
   const conditions = [...spellings].flatMap(([key, name]) => {
     const values = context.get(key);
-    return values ? [[name, values] as const] : [];
+    return values?.length ? [[name, values] as const] : [];
   });
   return { action, resource, conditions: Object.fromEntries(conditions) };
 }

@@ -13,10 +13,13 @@ const dialog = () => suite.tab.page.getByRole('dialog');
 const readColumn = (position: number): Promise<string[]> =>
   suite.tab.page.locator(`tbody td:nth-child(${position}):not(.spanning)`).allInnerTexts();
 
-async function createKeyThatDenies(Action: string): Promise<{ KeyId: string; Arn: string }> {
+async function createKeyThatDenies(
+  Action: string,
+  Condition?: object,
+): Promise<{ KeyId: string; Arn: string }> {
   const Statement = [
     { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' },
-    { Effect: 'Deny', Principal: '*', Action, Resource: '*' },
+    { Effect: 'Deny', Principal: '*', Action, Resource: '*', Condition },
   ];
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
   return (await suite.scene.json(command('CreateKey', { Policy }))).KeyMetadata;
@@ -45,6 +48,25 @@ test('a denial leads to the permission and the key that it lacks', async () => {
   await explain('CreateAlias');
   await tab.sees(/^Denied$/, tab.panel('Decision'));
   await tab.sees(/"Resource": "\S+:alias\/new"/, tab.panel('Decision'));
+});
+
+test('a denial for a parameter leads to that parameter', async () => {
+  const isShort = { NumericLessThan: { 'kms:ScheduleKeyDeletionPendingWindowInDays': 8 } };
+  const { KeyId } = await createKeyThatDenies('kms:ScheduleKeyDeletion', isShort);
+  await suite.run(`! keyspan key delete ${KeyId} --days 7`);
+  await explain('ScheduleKeyDeletion');
+  await suite.tab.sees(/^Denied$/, suite.tab.panel('Decision'));
+});
+
+test('a denial has no link if the Access page would misread its context', async () => {
+  const { tab } = suite;
+  const { KeyId } = await createKeyThatDenies('kms:GenerateDataKey');
+  const params = { KeyId, KeySpec: 'AES_256', EncryptionContext: { 'a=b': 'c' } };
+  await suite.run(`! ${command('GenerateDataKey', params)}`);
+  await tab.go('audit?denied=only&action=GenerateDataKey');
+  await tab.page.getByRole('button', { name: /\d GenerateDataKey$/ }).click();
+  await tab.sees('"a=b"');
+  expect(await suite.link('Explain and fix it').count()).toBe(0);
 });
 
 test("the audit log finds an alias's key as the command does, and keeps its filter", async () => {

@@ -74,7 +74,8 @@ const formatPairs = (pairs: Pairs = {}): string =>
 /** The Access page reads one pair from each line, so it would take others for a different request. */
 const isTypable = (pairs: Pairs = {}): boolean =>
   Object.entries(pairs).every(
-    ([name, values]) => name === name.trim() && !/[=\n]/.test(name) && !`${values}`.includes('\n'),
+    ([name, values]) =>
+      name === name.trim() && !/[=\n]/.test(name) && !String(values).includes('\n'),
   );
 
 function findContext({ requestParameters }: CallRecord, permission: string): Pairs | undefined {
