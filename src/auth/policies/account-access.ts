@@ -1,7 +1,7 @@
 import { parseArn } from '../../core/arn.js';
 import type { ErrorCode } from '../../core/errors.js';
 import type { Conditions } from './action-conditions.js';
-import { DeniedError, explainDenial } from './denial-advice.js';
+import { DeniedError, explainDenial } from './denials/denial-advice.js';
 import { formatDenial } from './denial.js';
 import { evaluate, ownPolicies, type AccessRequest, type Policies } from './evaluate.js';
 import type { Identities, IamIdentity } from './identities.js';

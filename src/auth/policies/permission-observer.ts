@@ -1,5 +1,5 @@
 import type { Tags } from '../../protocol/keyspan/role-actions.js';
-import type { Authorization } from './denial-advice.js';
+import type { Authorization } from './denials/denial-advice.js';
 import type { Policies } from './evaluate.js';
 
 export interface ObservedAuthorization extends Authorization {

@@ -10,7 +10,11 @@ import {
   type AccessParts,
   type Permission,
 } from '../policies/account-access.js';
-import { DeniedError, explainDenial, type Authorization } from '../policies/denial-advice.js';
+import {
+  DeniedError,
+  explainDenial,
+  type Authorization,
+} from '../policies/denials/denial-advice.js';
 import { formatDenial } from '../policies/denial.js';
 import { evaluate, type DenyReason } from '../policies/evaluate.js';
 import { explain } from '../policies/explain.js';

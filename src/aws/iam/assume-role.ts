@@ -8,7 +8,7 @@ import {
   type Conditions,
   type Tag,
 } from '../../auth/policies/action-conditions.js';
-import { DeniedError, explainDenial } from '../../auth/policies/denial-advice.js';
+import { DeniedError, explainDenial } from '../../auth/policies/denials/denial-advice.js';
 import { formatDenial } from '../../auth/policies/denial.js';
 import { denyImplicitly, evaluate, ownPolicies } from '../../auth/policies/evaluate.js';
 import { cachedPolicy } from '../../auth/policies/policy-document.js';

@@ -3,7 +3,7 @@ import { newPolicyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { lastPart } from '../../core/arn.js';
 import { awsManagedPolicy, listAwsManagedPolicies } from '../../auth/policies/aws-managed.js';
-import { DeniedError } from '../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../auth/policies/denials/denial-advice.js';
 import {
   absent,
   defaultVersion,

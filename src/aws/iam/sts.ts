@@ -1,5 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
-import { DeniedError } from '../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../auth/policies/denials/denial-advice.js';
 import { on } from '../../auth/policies/service-authorization.js';
 import { integer, pattern, required, string } from '../../protocol/aws/shapes.js';
 import {

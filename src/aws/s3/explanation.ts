@@ -1,6 +1,6 @@
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import type { Conditions } from '../../auth/policies/action-conditions.js';
-import { explainDenial } from '../../auth/policies/denial-advice.js';
+import { explainDenial } from '../../auth/policies/denials/denial-advice.js';
 import { explain } from '../../auth/policies/explain.js';
 import type { PolicyExplanation, PolicyQuestion } from '../../protocol/aws/policy-explanation.js';
 import type { S3Context } from './context.js';

@@ -12,7 +12,7 @@ const REMEMBERED_ALIASES = 64;
 
 type Search = AuditFilter & { readonly after?: number | undefined };
 
-/** Returns a search that also finds the records of the key behind an alias, as `audit tail` does. */
+/** Returns a search that also finds the records of an alias's key, as `audit tail` does. */
 export function searchWithAliases(directory: string, listTargets: (alias: string) => string[]) {
   // an update must not read as much as the first search, so it takes that one's finding
   const logged = new BoundedMap<Promise<string[]>>(REMEMBERED_ALIASES);

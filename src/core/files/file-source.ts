@@ -8,8 +8,8 @@ const READ_BYTES = 512 << 10;
 
 /**
  * Opens a file as a source that can be closed at any time. Each chunk is valid only until the next
- * is requested. A pipe is polled, because a thread that waits for it cannot be interrupted, and even
- * keeps `process.exit` from returning. Only Linux reports the end of a polled FIFO.
+ * is requested. A pipe is polled, because a thread that waits for it cannot be interrupted, and
+ * even keeps `process.exit` from returning. Only Linux reports the end of a polled FIFO.
  * @param signal ends a read that waits for a pipe
  * @throws the system's error
  */

@@ -4,7 +4,8 @@ import type { KeyDetails } from './key-actions.js';
 export function describeRelatedDeletion(key: KeyDetails): string {
   const { replicaRegions = [], waitingPrimary } = key;
   if (replicaRegions.length > 0) {
-    return `Its waiting period begins once its replicas in ${replicaRegions.join(', ')} are deleted.`;
+    const regions = replicaRegions.join(', ');
+    return `Its waiting period begins once its replicas in ${regions} are deleted.`;
   }
   if (waitingPrimary === undefined) return '';
   return `Once no replica is left, the waiting period of its primary key ${waitingPrimary} begins.`;

@@ -71,7 +71,8 @@ async function openShell(): Promise<OfflineShell> {
     symlinkSync(packageFile(name), join(shell.folder, name));
   return shell;
 }
-const KEYSPAN = `keyspan() { '${process.execPath}' '${packageFile('dist/cli/keyspan.cjs')}' "$@"; }`;
+const PROGRAM = packageFile('dist/cli/keyspan.cjs');
+const KEYSPAN = `keyspan() { '${process.execPath}' '${PROGRAM}' "$@"; }`;
 
 test('the lines on the Connect page work, and secrets are sent only on request', async () => {
   const { endpoints, account } = await fixture.daemon.status();

@@ -4,7 +4,7 @@ import {
   DeniedError,
   explainDenial,
   type Authorization,
-} from '../../../auth/policies/denial-advice.js';
+} from '../../../auth/policies/denials/denial-advice.js';
 import {
   formatDenial,
   formatRefusal,

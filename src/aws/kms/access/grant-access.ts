@@ -1,4 +1,4 @@
-import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import { isRecreated } from '../../../auth/policies/principal-ids.js';
 import type { Principal } from '../../../auth/principal.js';
 import { matchesById, noteRecreated } from '../../../auth/rules/recreated-principals.js';

@@ -2,7 +2,7 @@ import { keyArn, parseArn } from '../../../core/arn.js';
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
-import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import { missingField, validationError } from '../../codecs/parser.js';
 import { authorizeKey, OF_CIPHERTEXT } from '../access/authorize.js';

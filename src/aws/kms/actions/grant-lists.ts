@@ -1,7 +1,7 @@
 import { parseArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import { checkPrincipals } from '../../../auth/rules/named-principals.js';
 import { showPrincipal } from '../../../auth/rules/recreated-principals.js';
 import { KEYSPACE } from '../../../store/keyspace.js';

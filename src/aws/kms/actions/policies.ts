@@ -17,7 +17,7 @@ import {
   type PrincipalIds,
 } from '../../../auth/policies/principal-ids.js';
 import { checkPrincipals } from '../../../auth/rules/named-principals.js';
-import { DeniedError, explainDenial } from '../../../auth/policies/denial-advice.js';
+import { DeniedError, explainDenial } from '../../../auth/policies/denials/denial-advice.js';
 import { requireDependent } from '../../../auth/rules/dependent-permissions.js';
 import { checkConditions } from '../../../auth/rules/partitions.js';
 import { noteOrphans, noteShownIds, showPolicy } from '../../../auth/rules/recreated-principals.js';

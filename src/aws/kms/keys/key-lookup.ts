@@ -3,7 +3,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { withKind } from '../../../core/errors/detail.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import { isKmsKeyId, type KmsKeyId } from '../../../core/ids.js';
-import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import type { ParsedCiphertext } from '../formats/ciphertext.js';

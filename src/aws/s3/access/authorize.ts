@@ -1,5 +1,5 @@
 import type { Conditions } from '../../../auth/policies/action-conditions.js';
-import { explainDenial, type Authorization } from '../../../auth/policies/denial-advice.js';
+import { explainDenial, type Authorization } from '../../../auth/policies/denials/denial-advice.js';
 import { formatRefusal } from '../../../auth/policies/denial.js';
 import {
   evaluate,

@@ -1,7 +1,7 @@
 import type { CredentialAttributes } from '../../../audit/api-call.js';
 import { newCall, type Call } from '../../../core/call.js';
 import { isKeyspanError } from '../../../core/errors.js';
-import { DeniedError } from '../../../auth/policies/denial-advice.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import type { Principal } from '../../../auth/principal.js';
 import type { RequestOrigin } from '../../../auth/request-origin.js';
 import { S3Error } from '../errors.js';

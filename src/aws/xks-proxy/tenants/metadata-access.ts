@@ -1,7 +1,7 @@
 import { rootArn } from '../../../core/arn.js';
 import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import type { XksKeyOperation } from '../../../protocol/xks/operations.js';
-import { explainDenial } from '../../../auth/policies/denial-advice.js';
+import { explainDenial } from '../../../auth/policies/denials/denial-advice.js';
 import { evaluate, type AccessRequest } from '../../../auth/policies/evaluate.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import type { ConditionContext } from '../../../auth/policies/policy-variables.js';

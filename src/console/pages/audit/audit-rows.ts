@@ -71,7 +71,7 @@ const formatPairs = (pairs: Pairs = {}): string =>
     .flatMap(([name, values]) => [values].flat().map((value) => `${name}=${value}`))
     .join('\n');
 
-/** The Access page reads one pair from each line, so it would take others for a different request. */
+/** The Access page reads one `name=value` from each line, and would misread other pairs. */
 const isTypable = (pairs: Pairs = {}): boolean =>
   Object.entries(pairs).every(
     ([name, values]) =>

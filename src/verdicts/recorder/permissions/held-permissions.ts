@@ -1,4 +1,4 @@
-import { isCondition } from '../../../auth/policies/denial-reasons.js';
+import { isCondition } from '../../../auth/policies/denials/denial-reasons.js';
 import type { AccessRequest } from '../../../auth/policies/evaluate.js';
 import { explain } from '../../../auth/policies/explain.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';

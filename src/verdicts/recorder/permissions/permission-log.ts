@@ -1,7 +1,7 @@
 import type { ApiCallEvent } from '../../../audit/api-call.js';
-import { explainDenial } from '../../../auth/policies/denial-advice.js';
-import { findIntendedCondition } from '../../../auth/policies/intended-conditions.js';
-import { findPolicyHolder } from '../../../auth/policies/denial-reasons.js';
+import { explainDenial } from '../../../auth/policies/denials/denial-advice.js';
+import { findIntendedCondition } from '../../../auth/policies/denials/intended-conditions.js';
+import { findPolicyHolder } from '../../../auth/policies/denials/denial-reasons.js';
 import { evaluate } from '../../../auth/policies/evaluate.js';
 import type {
   ObservedAuthorization,

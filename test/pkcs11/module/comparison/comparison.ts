@@ -34,7 +34,7 @@ const GUARDED: Readonly<Record<string, number>> = {
 const isPrecaution = (call: Call, code: number): boolean =>
   call.followsMistake && GUARDED[call.name] === code;
 
-/** The HSMs use Node's OpenSSL, which answers bad PKCS #1 padding with random bytes. Older ones fail. */
+/** The HSMs' OpenSSL answers bad PKCS #1 padding with random bytes. An older one fails. */
 const isImplicitRejection = (call: Call, expected: string, actual: string): boolean =>
   call.mayHaveBadPadding === true &&
   getCode(expected) === CKR.GENERAL_ERROR &&

@@ -1,10 +1,10 @@
-import { KeyspanError, type ErrorCode } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
+import { KeyspanError, type ErrorCode } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import {
   escapePolicyText,
   type DenialExplanation,
   type PolicyFix,
-} from '../../protocol/aws/policy-explanation.js';
+} from '../../../protocol/aws/policy-explanation.js';
 import { describePermission } from './denied-permission.js';
 import {
   describeDenies,
@@ -16,10 +16,10 @@ import {
   withValues,
   type Wording,
 } from './denial-reasons.js';
-import { evaluate, type AccessRequest, type Policies, type PolicyType } from './evaluate.js';
+import { evaluate, type AccessRequest, type Policies, type PolicyType } from '../evaluate.js';
 import { findIntendedCondition, findUnmetConditions } from './intended-conditions.js';
-import { selectByAlias } from './key-aliases.js';
-import { cachedPolicy, type PolicyDocument } from './policy-document.js';
+import { selectByAlias } from '../key-aliases.js';
+import { cachedPolicy, type PolicyDocument } from '../policy-document.js';
 
 /** One permission that a request needs, with the policies that decide it. */
 export interface Authorization {

@@ -1,6 +1,6 @@
 // What the audit record of a denial needs, so that `policy explain` can repeat the decision.
-import type { DeniedPermission } from '../../protocol/aws/policy-explanation.js';
-import type { AccessRequest, Policies } from './evaluate.js';
+import type { DeniedPermission } from '../../../protocol/aws/policy-explanation.js';
+import type { AccessRequest, Policies } from '../evaluate.js';
 
 /** How the request reached the resource. A question about a permission cannot work that out. */
 const ROUTE_KEYS = ['kms:RequestAlias', 'kms:ReEncryptOnSameKey', 'kms:ViaService'];

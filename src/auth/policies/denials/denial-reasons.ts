@@ -1,9 +1,12 @@
 // Says in plain words why policies deny a request.
-import type { ExplainedPart, ExplainedStatement } from '../../protocol/aws/policy-explanation.js';
-import { describeUnknownKey } from './condition-keys.js';
-import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
-import { explain } from './explain.js';
-import { namesAlias } from './key-aliases.js';
+import type {
+  ExplainedPart,
+  ExplainedStatement,
+} from '../../../protocol/aws/policy-explanation.js';
+import { describeUnknownKey } from '../condition-keys.js';
+import type { AccessRequest, Policies, PolicyType } from '../evaluate.js';
+import { explain } from '../explain.js';
+import { namesAlias } from '../key-aliases.js';
 
 export const RESOURCE = 'resource-based policy';
 

@@ -5,10 +5,10 @@ import type {
   ExplainedPart,
   ExplainedStatement,
   PolicyCondition,
-} from '../../protocol/aws/policy-explanation.js';
+} from '../../../protocol/aws/policy-explanation.js';
 import { explainAbsence } from './denial-reasons.js';
-import type { AccessRequest, Policies, PolicyType } from './evaluate.js';
-import { explain } from './explain.js';
+import type { AccessRequest, Policies, PolicyType } from '../evaluate.js';
+import { explain } from '../explain.js';
 
 /** Conditions that say which resources or callers a statement is about. */
 const SELECTOR =

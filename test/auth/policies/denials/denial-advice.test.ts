@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { explainDenial } from '../../../src/auth/policies/denial-advice.js';
-import { evaluate } from '../../../src/auth/policies/evaluate.js';
-import { parsePolicy, type PolicyKind } from '../../../src/auth/policies/policy-document.js';
-import { parsePrincipal } from '../../../src/auth/principal.js';
-import type { PolicyFix } from '../../../src/protocol/aws/policy-explanation.js';
+import { explainDenial } from '../../../../src/auth/policies/denials/denial-advice.js';
+import { evaluate } from '../../../../src/auth/policies/evaluate.js';
+import { parsePolicy, type PolicyKind } from '../../../../src/auth/policies/policy-document.js';
+import { parsePrincipal } from '../../../../src/auth/principal.js';
+import type { PolicyFix } from '../../../../src/protocol/aws/policy-explanation.js';
 
 const [OWN, OTHER] = ['111122223333', '444455556666'];
 const ROLE = `arn:aws:iam::${OWN}:role/team/app`;
