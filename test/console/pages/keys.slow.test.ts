@@ -34,7 +34,8 @@ describe('a key', () => {
     await tab.sees('Its value is now "a b"', tab.page.getByRole('dialog'));
     await tab.button('Cancel').click();
     await tab.expectAccessible();
-    await tab.press('Remove -team=a b');
+    await tab.agreeTo('Remove -team=a b');
+    await tab.button('Remove -team=a b').waitFor({ state: 'detached' });
     await tab.field('Setting').selectOption('Description');
     await tab.field('New description').fill('For letters');
     await tab.press('Save the description');
