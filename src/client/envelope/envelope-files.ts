@@ -62,10 +62,12 @@ async function convertFile(
   const [from, name] = [readPath('input', input), readPath('output', output)];
   const target = withFile(name, 'written', () => findTarget(name, { isSecret: true }));
   if (target.kind !== 'file') throw usageError('output must be a regular file, or a new one.');
-  const chunks = convert(openFileSource(from));
+  const closing = new AbortController();
+  const chunks = convert(openFileSource(from, closing.signal));
   try {
     await replaceWithStream(chunks, { path: target.path, name, signal: options.signal });
   } finally {
     await chunks.return(undefined);
+    closing.abort();
   }
 }
