@@ -20,7 +20,17 @@ import {
   VECTORS,
 } from './released-suite.js';
 
-const RELEASES = ['0.9.0', '0.10.0', '0.11.0', '0.12.0', '0.13.0', '0.14.0', '0.15.0', '0.16.0'];
+const RELEASES = [
+  '0.9.0',
+  '0.10.0',
+  '0.11.0',
+  '0.12.0',
+  '0.13.0',
+  '0.14.0',
+  '0.15.0',
+  '0.16.0',
+  '0.17.0',
+];
 /** A date on which the certificates of all stored client folders are valid. */
 const CLIENTS_DATE = '@2030-01-01 00:00:00';
 const DESCRIBE_KEY = ['call', 'DescribeKey', '{"KeyId":"alias/seeded"}'];
