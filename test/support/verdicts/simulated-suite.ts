@@ -18,7 +18,7 @@ export interface Scene {
   ) => Promise<void>;
   /** Runs a test's fixture, or its tear-down. */
   readonly inHook: (hook: () => Promise<unknown>) => Promise<unknown>;
-  /** what the tests of one run share */
+  /** what the tests of one worker share in one run */
   readonly state: Record<string, unknown>;
 }
 
@@ -28,6 +28,8 @@ export interface Suite {
   readonly tests: Readonly<Record<string, Body>>;
   /** runs before the first test, outside any */
   readonly setUp?: Body;
+  /** so many processes take the tests in turn; by default one */
+  readonly workers?: number;
   /** `silent`: it has no kit. `stubborn`: it runs all tests. `coverage`: it fails unless all run */
   readonly runner?: 'silent' | 'stubborn' | 'coverage';
 }
@@ -37,6 +39,7 @@ const RETRIED = new Set(['ThrottlingException', 'KMSInternalException']);
 
 async function runSuite(suite: Suite, request, chosen: readonly string[] | undefined) {
   let current: string | undefined;
+  let worker = 0;
   let isInHook = false;
   const findName = () => (suite.runner === 'silent' ? undefined : current);
   using run = new DrillRun(request.failure, {
@@ -64,7 +67,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
       name: `kms:${action}`,
       kms: { params, region: '' },
       requestId: randomUUID(),
-      program: 'runner',
+      program: `runner ${worker}`,
       programName: 'runner',
     };
     const step = run.begin(call);
@@ -79,7 +82,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     isInHook = true;
     return hook().finally(() => (isInHook = false));
   };
-  const scene = { send, inHook, state: {} };
+  const scenes = Array.from({ length: suite.workers ?? 1 }, () => ({ send, inHook, state: {} }));
   const log = new OutputLog();
   const all = Object.keys(suite.tests);
   const names = all.filter(
@@ -90,8 +93,11 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     log.add(Buffer.from(`${error.message}\n`));
     code = 1;
   };
-  await suite.setUp?.(scene).catch(fail);
-  for (current of names) await suite.tests[current](scene).catch(fail);
+  await suite.setUp?.(scenes[0]).catch(fail);
+  for (current of names) {
+    worker = all.indexOf(current) % scenes.length;
+    await suite.tests[current](scenes[worker]).catch(fail);
+  }
   const ended = { code, ms: 1, endedAtMs: Date.now(), isHung: false, output: log.end, log };
   return { ...ended, record: { gaps: [], drill: run.observation }, executions: names.length };
 }

@@ -31,20 +31,31 @@ test('a run has the test of its place, and its neighbors that make the same call
   expect(repeated).toEqual({ runs: 3, tests: 3, wholeRuns: {} });
 });
 
+/** Recovers from an error, but then leaves out the work of each later test. */
+const caching = async ({ send, state }: Scene) => {
+  if (state.isBroken) return;
+  await send('Encrypt', { alias: 'a' }).catch(() => {
+    state.isBroken = true;
+    return send('Encrypt', { alias: 'a' });
+  });
+};
+
 test('an error that is cached for the next test fails the row', async () => {
-  const caching = async ({ send, state }: Scene) => {
-    if (state.isBroken) return;
-    await send('Encrypt', { alias: 'a' }).catch(() => {
-      state.isBroken = true;
-      return send('Encrypt', { alias: 'a' });
-    });
-  };
   const { rows, repeated } = await drillSuite(
     { tests: { a: caching, b: caching, ...listIdle(1) } },
     REFUSED,
   );
   expect(rows).toEqual(['request-refused at Encrypt with a in runner: failed']);
   expect(repeated).toEqual({ runs: 1, tests: 2, wholeRuns: {} });
+});
+
+test('with interleaved workers, a run has the next test of the same worker', async () => {
+  const tests = { a: caching, b: encrypting('b'), c: caching, d: encrypting('b'), ...listIdle(4) };
+  const suite = { tests, workers: 2 };
+  const { rows, repeated } = await drillSuite(suite, REFUSED);
+  expect(rows).toEqual(await drillWhole(suite, REFUSED));
+  expect(rows).toContainEqual(expect.stringMatching(/Encrypt with a .*: failed$/));
+  expect(repeated.wholeRuns).toEqual({});
 });
 
 test('the failure hits a refresh, and not the first use that would precede it', async () => {
