@@ -26,7 +26,7 @@ export const PROGRAMS = [
   ['dist/store/sqlite', 'sqlite-worker.js', 'sqlite-worker'],
   ['dist/hsm', 'token/examination/main.js', 'examination'],
   ['dist/cli', '../installation/softhsm/delete-token.js', 'delete-token'],
-  ['dist/cli', '../core/text/yaml-worker.js', 'yaml-worker'],
+  ['dist/cli', '../core/text/yaml-process.js', 'yaml-process'],
   ['dist/cli', 'main.js', 'keyspan', { stages: CLI_STAGES }],
   ['dist/cli', '../cloudhsm-client/cli/main.js', 'cloudhsm-cli'],
 ];

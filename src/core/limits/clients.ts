@@ -79,7 +79,7 @@ export const CLIENT_LIMITS = {
   input_nesting_max: 64,
   /** YAML with its aliases written out. Each value counts 16 characters more than it has */
   yaml_expanded_max_chars: 64_000_000,
-  yaml_without_thread_max_chars: 65_536,
+  yaml_in_process_max_chars: 65_536,
   token_file_max_bytes: 1 << 20,
   pem_file_max_bytes: 16_384,
   /** a key with its chain of certificates, for `keyspan token import` */

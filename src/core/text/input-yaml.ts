@@ -1,10 +1,10 @@
-import { once } from 'node:events';
 import { LIMITS } from '../limits.js';
-import { startThread } from '../processes/thread.js';
+import { packageFile } from '../package-file.js';
+import { ownNode } from '../packaging/distribution.js';
 import { parseInputJson } from './input-json.js';
 import { positionIn, InputError, NO_BREAK_SPACE, normalizeLineEnds } from './input-text.js';
 import type { YamlOptions } from './yaml-document.js';
-import type { YamlReply } from './yaml-worker.js';
+import type { YamlReply, YamlRequest } from './yaml-process.js';
 
 /** A no-break space outside comments: in the indentation, after punctuation, or at a line's end. */
 const MISPLACED_SPACE = /^(?:(?:[^#\n]*?[:,[{-])?? *(?=\u00a0)|[^#\n]*(?=\u00a0$))/m;
@@ -53,19 +53,33 @@ export async function parseInputYaml(given: string, options: YamlOptions = {}): 
 
 /**
  * The parser takes about a second and 100 MB for each megabyte, and anchors can multiply a short
- * text. A thread of its own keeps both from stalling or ending a daemon.
+ * text. A process of its own keeps both from stalling or ending a daemon. A thread would not do,
+ * because V8 aborts the whole process when the system refuses it memory.
  */
 async function parseYaml(text: string, options: YamlOptions): Promise<unknown> {
-  if (text.length <= LIMITS.yaml_without_thread_max_chars && !text.includes('&')) {
+  if (text.length <= LIMITS.yaml_in_process_max_chars && !text.includes('&')) {
     return (await import('./yaml-document.js')).parseYaml(text, options);
   }
-  const thread = startThread('dist/cli/yaml-worker.cjs', { workerData: { text, options } });
-  const [reply] = (await once(thread, 'message').catch(explainMemory)) as [YamlReply];
+  const reply = await askParser({ text, options });
   if ('problem' in reply) throw new InputError(reply.problem);
   return reply.value;
 }
 
-function explainMemory(error: NodeJS.ErrnoException): never {
-  if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
-  throw new InputError('as YAML, it needs more memory than Node.js allows: write it as JSON');
+function askParser(request: YamlRequest): Promise<YamlReply> {
+  const { fork } = process.getBuiltinModule('node:child_process');
+  const parser = fork(packageFile('dist/cli/yaml-process.cjs'), {
+    execPath: ownNode(),
+    execArgv: [],
+    serialization: 'advanced',
+    stdio: 'ignore',
+  });
+  return new Promise((resolve, reject) => {
+    parser.once('message', resolve);
+    parser.on('error', reject);
+    parser.once('close', (code, signal) => {
+      if (signal === null) reject(new Error(`The YAML parser exited with ${code}.`));
+      else reject(new InputError('as YAML, it needs more memory than it gets: write it as JSON'));
+    });
+    parser.send(request);
+  });
 }

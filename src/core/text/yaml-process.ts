@@ -1,13 +1,15 @@
-// A thread that parses one YAML text, and ends.
-import { parentPort, workerData } from 'node:worker_threads';
+// A process that parses the one YAML text that its parent sends, and ends.
 import { InputError } from './input-text.js';
 import { parseYaml, type YamlOptions } from './yaml-document.js';
 
+export interface YamlRequest {
+  readonly text: string;
+  readonly options: YamlOptions;
+}
+
 export type YamlReply = { readonly value: unknown } | { readonly problem: string };
 
-const { text, options } = workerData as { text: string; options: YamlOptions };
-
-function parse(): YamlReply {
+function parse({ text, options }: YamlRequest): YamlReply {
   try {
     return { value: parseYaml(text, options) };
   } catch (error) {
@@ -16,4 +18,4 @@ function parse(): YamlReply {
   }
 }
 
-parentPort?.postMessage(parse());
+process.once('message', (request: YamlRequest) => process.send?.(parse(request)));
