@@ -94,7 +94,8 @@ neither.
 | the daemon or the network hangs | \`unreachable\`, after \`silenceMs\` |
 | no HSM is active, but one is starting, as after a crash | ready: its ENI makes calls wait |
 | the credentials are revoked, or expire | \`refused\`, at the next call or within 15 s |
-| a policy denies an action, or a key is disabled | ready |
+| the daemon's disk [refuses to undo a change](deployment.md#disk-errors) | \`disk-error\` |
+| a policy denies an action, a key is disabled, or its key store is down | ready |
 
 ## How awsConfig differs from HTTP
 

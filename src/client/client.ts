@@ -3,7 +3,7 @@ import { deadlineIn } from '../core/deadline.js';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import { ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
+import { DISK_EVENT, ENDPOINTS_EVENT } from '../protocol/keyspan/client-frames.js';
 import type { HsmInfo, ListedUser } from '../protocol/hsm/session-results.js';
 import { resolveEndpoints } from './address-lookup.js';
 import { createAwsConfig, type AwsConfig } from './aws-sdk/aws-config.js';
@@ -199,6 +199,7 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
     if (this.#isClosed) return { isReady: false, reason: 'closed' };
     if (!this.#connection) return this.#connector.readiness;
     if (this.#refusal) return { isReady: false, reason: 'refused', cause: this.#refusal.error };
+    if (this.#connection.isDiskStuck) return { isReady: false, reason: 'disk-error' };
     if (this.#isFull) return { isReady: false, reason: 'overloaded' };
     return { isReady: true, endpoint: this.#connection.endpoint };
   }
@@ -367,6 +368,10 @@ export class KeyspanClient extends EventEmitter<ConnectionEvents> {
   #received(connection: Connection, message: unknown): void {
     const fields = message as Record<string, unknown>;
     const { id, event, data } = fields;
+    if (event === DISK_EVENT) {
+      connection.isDiskStuck = (data as { IsStuck?: unknown } | undefined)?.IsStuck === true;
+      return;
+    }
     // the endpoints event is unsolicited, so it does not prove that this ENI can serve requests
     if (event === ENDPOINTS_EVENT) this.#updateEndpoints(connection, data);
     else this.#connector.failover.succeeded();

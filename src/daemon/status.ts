@@ -61,7 +61,9 @@ export async function collectStatus(
   // HSMs may be down while the daemon starts or stops, and lack a changed home's keys
   const isDiagnosed = kms && state === 'READY' && change.homeChange === undefined;
   const troubles = isDiagnosed ? await searchTroubles(kms, hsms) : NO_TROUBLES;
-  const health = computeState(state, cluster?.hsms);
+  const isDiskStuck = context.store.disk?.isStuck === true;
+  const health =
+    state === 'READY' && isDiskStuck ? 'UNAVAILABLE' : computeState(state, cluster?.hsms);
   const { keyTroubles } = troubles;
   // KMS closes before the operator socket does
   const isKmsOpen = kms && context.state() !== 'STOPPING';
@@ -71,6 +73,7 @@ export async function collectStatus(
     version,
     home: config.home.root,
     ...change,
+    ...(isDiskStuck && { diskError: true }),
     ...context.program.describeChange(),
     pid: process.pid,
     ephemeral: config.ephemeral,

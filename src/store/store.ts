@@ -1,5 +1,6 @@
 import type { CommitPart } from '../core/commit.js';
 import type { Deadline } from '../core/deadline.js';
+import type { DiskHealth } from './disk-health.js';
 
 /**
  * A stored entry. Revisions come from a single counter per store: each commit that writes takes a
@@ -106,6 +107,8 @@ export interface Store extends StoreReader, AsyncDisposable {
    * commit that has failed with this error may have been applied.
    */
   readonly failed?: AbortSignal;
+  /** present if this process writes the store's files itself */
+  readonly disk?: DiskHealth;
   /**
    * Applies all writes or none; they are durable when it resolves. No two writes may have the same
    * key. A commit without writes does not use up a revision.

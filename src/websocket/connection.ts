@@ -16,6 +16,7 @@ import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unava
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
+import type { DiskHealth } from '../store/disk-health.js';
 import type { Sender } from '../core/processes/sender.js';
 import type { KmsCaller } from '../aws/kms/requests/request.js';
 import { THROTTLED } from '../aws/kms/requests/vault-errors.js';
@@ -24,6 +25,7 @@ import {
   clientRequest,
   decodeMessage,
   encodeMessage,
+  DISK_EVENT,
   ENDPOINTS_EVENT,
   type ClientRequest,
   type ServerMessage,
@@ -74,6 +76,7 @@ export interface WebSocketEndpointOptions {
   readonly events: Events;
   readonly broadcast: Broadcast;
   readonly idempotency: Idempotency;
+  readonly disk?: DiskHealth | undefined;
   /** absent with etcd */
   readonly faults: FaultControl | undefined;
   readonly applicationFaults?: ApplicationFaults | undefined;
@@ -109,6 +112,7 @@ export interface ConnectionOptions
   readonly isFollowing: boolean;
   readonly isSetUp: boolean;
   readonly wantsRequestIds: boolean;
+  readonly wantsDiskEvents: boolean;
   readonly sender: Sender;
 }
 
@@ -141,6 +145,12 @@ export class Connection {
     this.#listener = (event) => this.#sendEvent(event);
     webSocket.once('close', () => options.broadcast.unsubscribe(this.#listener));
     if (options.isFollowing && !options.isKmsOnly) this.#subscribeTo(ENDPOINTS_EVENT);
+  }
+
+  /** Tells the client that the store has got stuck, or has recovered. */
+  reportDisk(): void {
+    const { disk, wantsDiskEvents } = this.#options;
+    if (wantsDiskEvents) this.#send({ event: DISK_EVENT, data: { IsStuck: disk?.isStuck } });
   }
 
   /** Closes the connection if the previous ping was not answered. */

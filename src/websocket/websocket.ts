@@ -12,6 +12,7 @@ import { readSender, SENDER_HEADER } from '../core/processes/sender.js';
 import { TurnScheduler } from '../core/tasks/turn-scheduler.js';
 import type { Principal } from '../auth/principal.js';
 import {
+  DISK_HEADER,
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
   AWS_PORTS_HEADER,
@@ -69,6 +70,7 @@ export class WebSocketEndpoint {
   readonly #turns = new TurnScheduler(LIMITS.stream_requests_per_turn_max);
   readonly #ping: NodeJS.Timeout;
   readonly #offer: Disposable | undefined;
+  readonly #diskWatch: Disposable | undefined;
   #pingedAt = monotonic();
 
   constructor(options: WebSocketEndpointOptions) {
@@ -85,6 +87,10 @@ export class WebSocketEndpoint {
     });
     this.#server.on('headers', (headers) => {
       if (options.awsPorts) headers.push(`${AWS_PORTS_HEADER}: ${options.awsPorts().join()}`);
+      if (options.disk?.isStuck) headers.push(`${DISK_HEADER}: yes`);
+    });
+    this.#diskWatch = options.disk?.onChange(() => {
+      for (const connection of this.#connections) connection.reportDisk();
     });
     this.#ping = setInterval(() => this.#pingAll(), LIMITS.ping_interval_ms);
     this.#offer = options.streamRelay?.offer(this.#findRelayed);
@@ -121,6 +127,7 @@ export class WebSocketEndpoint {
         subprotocol: webSocket.protocol as Subprotocol,
         isSetUp: SET_UP_HEADER in request.headers,
         wantsRequestIds: REQUEST_IDS_HEADER in request.headers,
+        wantsDiskEvents: DISK_HEADER in request.headers,
         sender: { ...readSender(request.headers[SENDER_HEADER]), socket },
         isFollowing: request.headers[FOLLOW_HEADER] === ENDPOINTS_EVENT,
       });
@@ -229,6 +236,7 @@ export class WebSocketEndpoint {
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#ping);
     this.#offer?.[Symbol.dispose]();
+    this.#diskWatch?.[Symbol.dispose]();
     this.#streams[Symbol.dispose]();
     await Promise.all([this.leave(), ...[...this.#applications].map(closeApplication)]);
   }

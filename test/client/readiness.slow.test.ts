@@ -1,9 +1,11 @@
 import { join } from 'node:path';
+import { runInThisContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { KeyspanClient } from '../../src/client/client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 import { freePort } from '../support/free-port.js';
+import { blocks } from '../support/manual/manual-examples.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -53,4 +55,26 @@ test('the readiness of a --kms-only folder follows the cluster', MANY_STEPS, asy
   });
   await idle.close();
   expect(idle.readiness).toEqual({ isReady: false, reason: 'closed' });
+});
+
+test("the guide's probe fails while the cluster of a key store is down", MANY_STEPS, async () => {
+  await using daemon = await DaemonFixture.start({ hsms: 1, port: await freePort() });
+  const run = async (...words: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await quickKeyspan(words, { home: daemon.home.root });
+    expect(code, stderr).toBe(0);
+    return String(stdout).trim();
+  };
+  const cluster = await run('cluster', 'create', '--initialize', '--hsms', '2');
+  await run('key-store', 'create', 'shop', '--cluster', cluster);
+  const key = await run('key', 'create', '--key-store', 'shop');
+  const guide = blocks('docs/guides/client-library.md', 'js').join('\n');
+  const probe = runInThisContext(`(${/^async function probe[^]*?^}/m.exec(guide)?.[0]})`);
+  const clientDir = join(temporaryDirectory(), 'client');
+  await run('cert', 'issue', '--principal', 'arn:aws:iam::123456789012:root', '--out', clientDir);
+  await using client = await KeyspanClient.connect({ clientDir });
+  expect(await probe(client, key)).toBe('200 ready');
+
+  for (const hsm of ['a', 'b']) await run('hsm', 'kill', hsm, '--cluster', cluster);
+  expect(client.readiness.isReady).toBe(true);
+  expect(await probe(client, key)).toMatch(/^503 \w+$/);
 });

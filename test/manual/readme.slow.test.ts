@@ -47,8 +47,8 @@ describe('example programs', () => {
     [
       'docs/guides/client-library.md',
       new RegExp(
-        '^hello\nEnabled\n16 random bytes\n200 ready\n503 closed\n.*READY\nSales.*\n' +
-          '1000000 bytes decrypted\ntrue\n$',
+        '^hello\nEnabled\n16 random bytes\n200 ready\n503 DisabledException\n503 closed\n' +
+          '.*READY\nSales.*\n1000000 bytes decrypted\ntrue\n$',
       ),
     ],
   ])('in %s', async (page, expected) => {

@@ -9,6 +9,7 @@ import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { serveFairly } from '../../core/network/fair-http.js';
 import { HTTP_TIMEOUTS } from '../../core/network/http-limits.js';
 import type { Logger } from '../../core/logs/log.js';
+import type { DiskHealth } from '../../store/disk-health.js';
 import { closeHttp, listen, originAt } from '../../core/network/server.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import { writeXksBody } from '../../protocol/xks/body.js';
@@ -30,6 +31,7 @@ export interface XksTls {
 
 export interface XksServerOptions {
   readonly proxy: Pick<XksProxy, 'perform' | 'isServing'>;
+  readonly disk?: DiskHealth | undefined;
   readonly tls: XksTls;
   readonly log: Logger;
 }
@@ -147,7 +149,8 @@ export class XksServer implements AsyncDisposable {
   #answerWithoutBody({ method, url = '' }: IncomingMessage, response: ServerResponse): XksResponse {
     const isRead = method === 'GET' || method === 'HEAD';
     if (isRead && PING_PATHS.has(url)) {
-      const isServing = this.#options.proxy.isServing();
+      const { proxy, disk } = this.#options;
+      const isServing = proxy.isServing() && !disk?.isStuck;
       return { status: isServing ? 200 : 503, body: method === 'HEAD' ? '' : '{}' };
     }
     response.setHeader('allow', 'POST');

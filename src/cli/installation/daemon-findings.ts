@@ -1,4 +1,4 @@
-// What `up`, `status` and `doctor` say about a daemon whose home or program has changed under it.
+// What `up`, `status` and `doctor` say about a daemon whose home, disk or program is in trouble.
 import type { Home } from '../../core/home-paths.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -10,6 +10,7 @@ import { adviseOnRenamedEphemeral } from './homeless-daemon.js';
 
 export const judgeDaemon = async (home: Home, status: InstallationStatus): Promise<Finding[]> => [
   ...judgeHome(status),
+  ...judgeDisk(status),
   ...(await judgeProgram(home, status)),
 ];
 
@@ -39,6 +40,12 @@ function judgeHome(status: InstallationStatus): Finding[] {
       ? 'To end it, and start what is in the folder now, run: keyspan restart'
       : 'The records are safe in etcd. To end this daemon, run: keyspan down');
   return [wrong(what, advice)];
+}
+
+function judgeDisk({ home, diskError }: InstallationStatus): Finding[] {
+  if (!diskError) return [];
+  const what = line`the disk of ${home} refuses to undo a change, so requests that need the store fail`;
+  return [wrong(what, 'Repair the disk, or free space on it. Keyspan then recovers by itself.')];
 }
 
 async function judgeProgram(home: Home, status: InstallationStatus): Promise<Finding[]> {

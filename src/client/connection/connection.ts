@@ -9,6 +9,7 @@ import { formatSender, SENDER_HEADER } from '../../core/processes/sender.js';
 import {
   AWS_PORTS_HEADER,
   decodeMessage,
+  DISK_HEADER,
   ENDPOINTS_EVENT,
   FOLLOW_HEADER,
   REQUEST_IDS_HEADER,
@@ -95,6 +96,8 @@ export class Connection {
   readonly awsPorts: readonly number[];
   /** Sends a message. Messages sent in the same event loop turn are written together. */
   readonly send: (message: Uint8Array | string) => void;
+  /** whether the daemon has said that its store is stuck on a disk error */
+  isDiskStuck: boolean;
   readonly #socket: WebSocket;
   readonly #subprotocol: Subprotocol;
   readonly #owner: ConnectionOwner;
@@ -111,6 +114,7 @@ export class Connection {
   ) {
     this.endpoint = setup.endpoint;
     this.awsPorts = String(headers[AWS_PORTS_HEADER]).match(/\d+/g)?.map(Number) ?? [];
+    this.isDiskStuck = DISK_HEADER in headers;
     this.#socket = socket;
     this.send = createMessageWriter(socket, stream);
     this.#subprotocol = setup.options.subprotocol;
@@ -146,6 +150,7 @@ export class Connection {
       ...marks,
       [FOLLOW_HEADER]: ENDPOINTS_EVENT,
       [REQUEST_IDS_HEADER]: 'yes',
+      [DISK_HEADER]: 'yes',
       [SENDER_HEADER]: formatSender(process.pid, threadId),
     };
     const { tls, subprotocol, hsmName, tunnel } = options;

@@ -53,7 +53,7 @@ export function createAwsServer(
     tunnel,
     findTrustAnchor,
     findDownload: offerModules({ config, log }),
-    isReady: () => state() === 'READY' && isReady(),
+    isReady: () => state() === 'READY' && !options.store.disk?.isStuck && isReady(),
     identity: () => newServerIdentity(config, secrets),
     clock,
     events,

@@ -29,6 +29,7 @@ export interface ClusterEnisOptions {
   readonly dataPlane: EniDataPlane;
   readonly locateEni?: DaemonContext['locateEni'];
   readonly streamRelay?: DaemonContext['streamRelay'];
+  readonly store: Pick<DaemonContext['store'], 'disk'>;
   readonly pkcs11: P11Endpoint;
   readonly events: Events;
   readonly tls: TlsIdentity;
@@ -80,6 +81,7 @@ export class ClusterEnis implements AsyncDisposable {
       events,
       log,
       broadcast: this.#broadcast,
+      disk: options.store.disk,
       faults: cluster.faults,
       applicationFaults: served.faults,
       awsPorts: served.awsPorts,

@@ -46,7 +46,7 @@ export class XksEndpoint implements AsyncDisposable {
       findCluster: parts.cluster,
       tenants: this.#tenants,
     });
-    const server = new XksServer({ proxy, tls, log: parts.log });
+    const server = new XksServer({ proxy, disk: parts.store.disk, tls, log: parts.log });
     const xks = await listenOnConfiguredPort(this.#options, 'xksPort', (port) =>
       server.listen({ port, host }),
     );

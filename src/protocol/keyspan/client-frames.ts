@@ -85,6 +85,13 @@ export const FOLLOW_HEADER = 'keyspan-follow';
 /** Marks the connections of commands such as `keyspan encrypt`, which no verdict is about. */
 export const SET_UP_HEADER = 'keyspan-set-up';
 
+/**
+ * Asks to be told whether the daemon's store is stuck on a disk error. If it is, the response to
+ * the upgrade has this header too. DISK_EVENT follows each change, with `{"IsStuck": boolean}`.
+ */
+export const DISK_HEADER = 'keyspan-disk-error';
+export const DISK_EVENT = 'disk';
+
 /** Asks for the `requestId` of the audit log in each response. */
 export const REQUEST_IDS_HEADER = 'keyspan-request-ids';
 /** In the response to the upgrade: the ports of the daemon's AWS endpoint, separated by commas. */

@@ -158,6 +158,8 @@ export interface StatusDocument {
   readonly homeChange?: HomeChange;
   /** the new path of a renamed home */
   readonly homeRenamedTo?: string;
+  /** the disk refuses to undo a change, so the store fails; absent otherwise */
+  readonly diskError?: boolean;
   /** what has happened to the daemon's own program or its Node.js; absent if nothing has */
   readonly programChange?: 'missing' | 'replaced';
   readonly pid: number;

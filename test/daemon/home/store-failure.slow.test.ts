@@ -1,18 +1,22 @@
 // What a daemon does, and what a start says, when the store's disk or files are in trouble.
 // @module-tag linux
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { constants } from 'node:os';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { KeyspanClient } from '../../../src/client/client.js';
 import { DATABASE_FILE, isKeptFile, JOURNAL_FILE } from '../../../src/core/home-paths.js';
 import { findHome } from '../../../src/home/find-home.js';
 import { openDatabase } from '../../../src/store/sqlite/sqlite-driver.js';
 import { keyspan } from '../../support/daemon/command.js';
 import { Installation } from '../../support/daemon/installation.js';
 import { buildFailingDisk } from '../../support/faults/failing-disk.js';
+import { freePort } from '../../support/free-port.js';
 import { MANY_STEPS, step } from '../../support/step.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const UP = ['up', '--detach', '--port', '0'];
 
@@ -67,6 +71,57 @@ test('a daemon outlasts a disk error, or else exits with its cause', MANY_STEPS,
     const { code, stderr } = await foreground;
     expect([code, stderr]).toEqual([1, expect.stringMatching(/The store stopped: .*flush/)]);
     expect(await succeed('key', 'list')).toContain('alias/later');
+  });
+});
+
+test('nothing is ready while the disk refuses to undo a change', MANY_STEPS, async () => {
+  const { home, run, succeed } = await createHome();
+  const { faultFile, env } = buildFailingDisk();
+  const [port, xksPort] = [await freePort(), await freePort()];
+  const up = ['up', '--detach', `--port=${port}`, `--xks-port=${xksPort}`];
+  expect((await keyspan(up, { home: home.root, env })).code).toBe(0);
+  const clientDir = join(temporaryDirectory(), 'client');
+  const principal = 'arn:aws:iam::123456789012:user/service';
+  await succeed('cert', 'issue', '--kms-only', '--principal', principal, '--out', clientDir);
+  await using idle = await KeyspanClient.connect({ clientDir });
+  const ping = (url: string): string =>
+    execFileSync('curl', ['-sk', '-o/dev/null', '-w%{http_code}', url], { encoding: 'utf8' });
+  const probe = () => [
+    ping(`http://127.0.0.1:${port}/ping`),
+    ping(`https://127.0.0.1:${xksPort}/ping`),
+    idle.readiness,
+  ];
+  const readStatus = async () => JSON.parse(await succeed('status', '--json'));
+  const ready = ['200', '200', { isReady: true, endpoint: idle.endpoint }];
+  const notReady = { isReady: false, reason: 'disk-error' };
+
+  await step('a full disk changes nothing, because reads work', async () => {
+    writeFileSync(faultFile, `write ${constants.errno.ENOSPC} 1 1000000`);
+    expect((await run('key', 'create')).stderr).toContain('full');
+    expect(probe()).toEqual(ready);
+    expect(await readStatus()).toMatchObject({ state: 'READY' });
+    rmSync(faultFile);
+  });
+
+  await step('a journal that cannot be emptied leaves the change in the file', async () => {
+    writeFileSync(faultFile, `truncate ${constants.errno.EIO} 1 1000000`);
+    expect((await run('key', 'create')).code).not.toBe(0);
+    await expect.poll(probe).toEqual(['503', '503', notReady]);
+    await using late = await KeyspanClient.connect({ clientDir });
+    expect(late.readiness).toEqual(notReady);
+    expect(await readStatus()).toMatchObject({
+      state: 'UNAVAILABLE',
+      diskError: true,
+      warnings: [expect.stringContaining('refuses to undo a change')],
+    });
+    expect(String((await run('doctor')).stdout)).toContain('refuses to undo a change');
+  });
+
+  await step('the daemon recovers without a request', async () => {
+    rmSync(faultFile);
+    await expect.poll(probe, { timeout: 20_000 }).toEqual(ready);
+    expect(await readStatus()).not.toHaveProperty('diskError');
+    await succeed('key', 'create');
   });
 });
 
