@@ -48,6 +48,7 @@ package_of() {
     *:sqlite3) printf sqlite ;;
     *:pkcsslotd) printf opencryptoki ;;
     *:pkcs11-tool) printf opensc ;;
+    *:setfacl) printf acl ;;
     apt-get:p11-kit-client.so) printf p11-kit-modules ;;
     # the file has moved between Fedora's packages, and dnf finds a package by its file
     dnf:p11-kit-client.so) printf /usr/lib64/pkcs11/p11-kit-client.so ;;
@@ -200,7 +201,9 @@ is_used_here() {
     # Homebrew has no formula for it
     pkcs11-provider) ! uses_brew ;;
     musl-gcc) [[ $OSTYPE == linux-gnu* ]] ;;
-    bwrap | ip | nft | haproxy | apache2 | valgrind | strace | mkfs.ext4) [[ $OSTYPE == linux* ]] ;;
+    bwrap | ip | nft | haproxy | apache2 | valgrind | strace | mkfs.ext4 | setfacl)
+      [[ $OSTYPE == linux* ]]
+      ;;
   esac
 }
 

@@ -9,7 +9,7 @@ import { tryOr } from '../core/fallback.js';
 import { ownUserId } from '../core/home-paths.js';
 import { LIMITS } from '../core/limits.js';
 import { listen } from '../core/network/server.js';
-import { loadKoffiBinary } from '../core/packaging/optional-package.js';
+import { loadKoffiBinary } from '../core/files/optional-package.js';
 import { parseIpAddress, unmapAddress } from '../core/text/addresses.js';
 
 export interface ClientEnd {

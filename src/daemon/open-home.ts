@@ -3,7 +3,7 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { removeRuntime } from '../core/files/runtime-folder.js';
 import type { Home } from '../core/home-paths.js';
-import { loadKoffiBinary } from '../core/packaging/optional-package.js';
+import { loadKoffiBinary } from '../core/files/optional-package.js';
 import { readVariable } from '../core/processes/environment.js';
 import { hasDatabase, removeHome } from '../home/home-contents.js';
 import { findDaemon } from '../home/home-processes.js';

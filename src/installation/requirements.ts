@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
-import { loadKoffiBinary } from '../core/packaging/optional-package.js';
+import { loadKoffiBinary } from '../core/files/optional-package.js';
 import { ownUserId, type Home } from '../core/home-paths.js';
 import { listUnrelatedEntries, isHome } from '../home/home-contents.js';
 import { LIMITS } from '../core/limits.js';

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
-import { writePrivately } from '../core/files/in-place-file.js';
+import { planWrite, replaceWithContent } from '../core/files/content-to-file.js';
 import { findTarget, type FileTarget } from '../core/files/path-target.js';
 import { FileError, withFile } from '../core/text/input-file.js';
 import { printable } from '../core/text/printable-text.js';
@@ -75,9 +75,9 @@ export const standardStream = (fd: number): NodeJS.WriteStream | undefined =>
   ({ 1: process.stdout, 2: process.stderr })[fd];
 
 /**
- * Writes a short output. A regular file is overwritten in place; anything else is appended to.
+ * Writes a short output. A regular file is replaced in one step; anything else is appended to.
  * @param options.isPrivate only its owner may read a regular file, even one that existed
- * @throws FileError
+ * @throws FileError; KeyspanError KeyspanUsage
  */
 export function writeOutputFile(
   path: string,
@@ -90,8 +90,8 @@ export function writeOutputFile(
       const standard = standardStream(target.fd);
       return standard ? void standard.write(content) : writeFileSync(target.fd, content);
     }
-    if (isPrivate && target.kind === 'file') return writePrivately(target.path, content);
-    writeFileSync(target.path, content, { flag: target.kind === 'file' ? 'w' : 'a', mode });
+    if (target.kind === 'stream') return writeFileSync(target.path, content, { flag: 'a', mode });
+    replaceWithContent(content, { path: target.path, name: path, isPrivate, mode });
   });
 }
 
@@ -108,6 +108,17 @@ export function requireWritableOutput(path: string): void {
     closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
     if (isNew) rmSync(target.path);
   });
+}
+
+/**
+ * Like `requireWritableOutput`, but also checks that `writeOutputFile` can replace the file.
+ * @throws FileError; KeyspanError KeyspanUsage
+ */
+export function requireReplaceableOutput(path: string): void {
+  requireWritableOutput(path);
+  const target = findOutput(path);
+  if (target.kind !== 'file') return;
+  withFile(path, 'written', () => planWrite({ path: target.path, name: path }));
 }
 
 /**

@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { listOwnAddresses } from '../../src/core/network/server.js';
 
 const koffi = vi.hoisted(() => ({ isInstalled: true }));
-vi.mock('../../src/core/packaging/optional-package.js', () => ({
+vi.mock('../../src/core/files/optional-package.js', () => ({
   loadKoffiBinary: () => {
     if (!koffi.isInstalled) throw new Error('it is not installed');
   },

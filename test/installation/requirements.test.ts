@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkRequirements, loadModules } from '../../src/installation/requirements.js';
 import { provideArtifact } from '../../src/native-files/lookup.js';
-import { loadOptionalPackage } from '../../src/core/packaging/optional-package.js';
+import { loadOptionalPackage } from '../../src/core/files/optional-package.js';
 import { findHome } from '../../src/home/find-home.js';
 import { keyspan } from '../support/daemon/command.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

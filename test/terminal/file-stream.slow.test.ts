@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { useCommands } from '../support/daemon/everyday.js';
 import { inShell } from '../support/daemon/shell.js';
@@ -93,6 +94,31 @@ describe.each([
     const { stdout, stderr } = await run(`chmod 1777 .; ${OTHERS}
       keyspan ${command} || cat client.key`);
     expect(stderr).toContain('user 60001 has put it into a shared folder');
+    expect(stdout).toBe('old\n');
+  });
+});
+
+describe.each([
+  `decrypt ${path('encrypted')} -o out/f`,
+  'xks credential create -o out/f',
+  'key public-key s -o out/f',
+])('%s', { tags: 'linux' }, (command) => {
+  beforeEach(({ skip }) => {
+    skip(spawnSync('unshare', ['-rm', 'true']).status !== 0, 'it needs a mount namespace');
+  });
+  const OLD = 'echo old > out/f; chmod 640 out/f';
+
+  test.each([
+    ['a mounted file', `${OLD}; mount --bind out/f out/f`, 'Mount its folder'],
+    [
+      'a full disk',
+      `mount -t tmpfs -o size=64k none out; ${OLD}; cat /dev/zero > out/rest`,
+      'the disk is full',
+    ],
+  ])('leaves the old content on %s', async (_, setUp, message) => {
+    const { stdout, stderr } = await run(`mkdir out; export node program; export -f keyspan
+      unshare -rm bash -c '${setUp}; keyspan ${command} || cat out/f; ls -A out | grep partial'`);
+    expect(stderr).toContain(message);
     expect(stdout).toBe('old\n');
   });
 });

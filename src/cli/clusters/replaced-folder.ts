@@ -16,7 +16,7 @@ import { line } from '../../core/text/printable-text.js';
 import { inlineSh } from '../../core/text/shell-words.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { ClientCertificateStatus } from '../../protocol/keyspan/credential-actions.js';
-import { requireWritableOutput, writeOutputFile } from '../../terminal/file-target.js';
+import { requireReplaceableOutput, writeOutputFile } from '../../terminal/file-target.js';
 import { note } from '../../terminal/output.js';
 import { addHome } from '../../terminal/advised-home.js';
 
@@ -30,7 +30,7 @@ const read = <T>(path: string, parse: (bytes: Buffer) => T): T | undefined =>
 
 /** Fails before anything is issued, and before a working folder is half overwritten. */
 export function requireReplaceable(folder: string): void {
-  for (const name of Object.values(CLIENT_FILES)) requireWritableOutput(join(folder, name));
+  for (const name of Object.values(CLIENT_FILES)) requireReplaceableOutput(join(folder, name));
   const path = join(folder, CLIENT_FILES.installation);
   if (!existsSync(path) || read(path, isOwnInstallationFile)) return;
   const message =

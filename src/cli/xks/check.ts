@@ -5,7 +5,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates, readPrivateKey, toTlsIdentity } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import {
-  requireWritableOutput,
+  requireReplaceableOutput,
   writeOutputFile,
   requireDistinct,
 } from '../../terminal/file-target.js';
@@ -66,7 +66,7 @@ export async function checkXksProxy(options: XksCheckOptions): Promise<number> {
   clearReports(options);
   const plan = readPlan(options);
   if (plan.settings.identity) note(CERTIFICATE_WARNING);
-  if (save !== undefined) requireWritableOutput(save);
+  if (save !== undefined) requireReplaceableOutput(save);
   const output = new CheckOutput(options);
   output.showProgress();
   const { report, samples } = await examine(plan, { rate, seconds }, (result) =>

@@ -15,8 +15,8 @@ import {
 
 /**
  * Encrypts the file `input`, as `encryptStream` does. `output` appears or changes only when the
- * result is complete. It follows symbolic links, and keeps the owner, group and mode of a file that
- * it replaces.
+ * result is complete. It follows symbolic links, and keeps the owner, group, mode and ACL of a file
+ * that it replaces.
  * @throws KeyspanError (KeyspanUsage) for an invalid argument, or if somebody would gain access to
  * `output`. Also throws any error from GenerateDataKey, a file's error with the system's `code`,
  * and the reason of an aborted `signal`

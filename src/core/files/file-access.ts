@@ -4,18 +4,31 @@ import { dirname } from 'node:path';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';
 import { printable } from '../text/printable-text.js';
+import { readAcl, type Acl } from './acl.js';
+
+export interface Output {
+  /** has no symbolic links */
+  readonly path: string;
+  /** the path as the user gave it */
+  readonly name: string;
+  /** only the owner may read the result, whatever the file's mode was */
+  readonly isPrivate?: boolean;
+  /** for a file that does not exist yet; the umask applies to it */
+  readonly mode?: number;
+}
 
 export const PRIVATE_MODE = 0o600;
+const GROUP_OR_OTHERS = 0o077;
 const GROUP_READS = 0o040;
 const OTHERS_READ = 0o004;
 const GROUP_OR_OTHERS_WRITE = 0o022;
 const STICKY = 0o1000;
 const UNCHANGED = -1;
 
-export const isOwnFile = ({ uid }: Stats): boolean => uid === process.geteuid?.();
+const isOwnFile = ({ uid }: Stats): boolean => uid === process.geteuid?.();
 
 /** With an ACL, the group's bits only limit its entries, so they do not say who may read. */
-export const mayHideAcl = ({ mode }: Stats): boolean =>
+const mayHideReaders = (mode: number): boolean =>
   (mode & GROUP_READS) !== 0 && (mode & OTHERS_READ) === 0;
 
 export const refuseOutput = (name: string, why: string): KeyspanError =>
@@ -40,11 +53,16 @@ export function refusePlanted(path: string, found: Stats): void {
 }
 
 /**
- * Gives a private file the owner and the group of the one that it will replace, and then `mode`.
- * @throws KeyspanError KeyspanUsage if either cannot be kept, and somebody would gain access
+ * Gives a private file the group, ACL, mode and owner of the one that it will replace. In any other
+ * order, somebody would have access in between, or only the new owner could go on.
+ * @throws KeyspanError KeyspanUsage if one of them cannot be kept, and somebody would gain access
  */
-export function inheritAccess(fd: number, old: Stats, mode: number, name: string): void {
-  const groupCounts = ((mode >> 3) & 0o7) !== (mode & 0o7);
+export function inheritAccess(fd: number, old: Stats, output: Output): void {
+  const { name } = output;
+  const mode = output.isPrivate ? PRIVATE_MODE : old.mode & 0o777;
+  using acl = findAcl(output, mode);
+  const hasAcl = acl?.isEmpty === false;
+  const groupCounts = hasAcl || ((mode >> 3) & 0o7) !== (mode & 0o7);
   if (!keep(fd, old, 'gid') && groupCounts) {
     throw refuseOutput(
       name,
@@ -52,16 +70,39 @@ export function inheritAccess(fd: number, old: Stats, mode: number, name: string
         'Write it as a member of that group, or choose another name.',
     );
   }
-  // the mode comes before the owner, who alone may change it
+  try {
+    acl?.applyTo(fd);
+  } catch (error) {
+    throw refuseAcl(name, 'kept', error);
+  }
   setMode(fd, mode);
-  if (!keep(fd, old, 'uid') && (old.mode & OTHERS_READ) === 0) {
+  const ownerCounts = hasAcl || (old.mode & OTHERS_READ) === 0;
+  if (!keep(fd, old, 'uid') && ownerCounts) {
     throw refuseOutput(
       name,
-      `only user ${old.uid} may read it, and you cannot keep that owner. ` +
+      `it belongs to user ${old.uid}, and you cannot keep that owner. ` +
         'Write it as that user, or choose another name.',
     );
   }
 }
+
+/** @returns undefined if an ACL has no effect, or is unknown where it can hide no readers */
+function findAcl({ path, name }: Output, mode: number): Acl | undefined {
+  if ((mode & GROUP_OR_OTHERS) === 0) return undefined;
+  try {
+    return readAcl(path);
+  } catch (error) {
+    if (mayHideReaders(mode)) throw refuseAcl(name, 'read', error);
+    return undefined;
+  }
+}
+
+const refuseAcl = (name: string, what: 'read' | 'kept', error: unknown): KeyspanError =>
+  refuseOutput(
+    name,
+    `its ACL cannot be ${what}, so other users might gain access. Give it mode 600, or choose ` +
+      `another name. The cause: ${(error as Error).message}`,
+  );
 
 /** Some file systems ignore a change of owner, so only the result counts. */
 function keep(fd: number, old: Stats, id: 'uid' | 'gid'): boolean {

@@ -42,11 +42,15 @@ const readMounts = (): string => tryOr(() => readFileSync('/proc/self/mountinfo'
 export function findMountPoint(path: string, mounts = readMounts()): string {
   const parent = dirname(path);
   if (parent === path || statSync(parent).dev !== statSync(path).dev) return path;
+  return isListedAsMount(path, mounts) ? path : findMountPoint(parent, mounts);
+}
+
+/** Whether Linux lists this file or folder, whose path has no symbolic links, as a mount point. */
+export function isListedAsMount(path: string, mounts = readMounts()): boolean {
   const toOctal = (character: string): string =>
     `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`;
   const escaped = path.replaceAll(/[ \t\n\\]/g, toOctal);
-  const isListed = mounts.split('\n').some((mount) => mount.split(' ')[4] === escaped);
-  return isListed ? path : findMountPoint(parent, mounts);
+  return mounts.split('\n').some((mount) => mount.split(' ')[4] === escaped);
 }
 
 /** Unlike `existsSync`, this does not take a file that cannot be examined for a missing one. */

@@ -8,6 +8,7 @@ import { printable } from '../../core/text/printable-text.js';
 import { validate, type Schema } from '../../protocol/schema.js';
 import {
   findOutput,
+  requireReplaceableOutput,
   requireWritableOutput,
   writeOutputFile,
   requireDistinct,
@@ -42,6 +43,7 @@ export function clearReports(
       truncateSync(target.path);
     }
   }
+  for (const path of given) requireReplaceableOutput(path);
 }
 
 export const writeReport = (path: string, report: object): void =>

@@ -1,8 +1,10 @@
 import {
+  chmodSync,
   existsSync,
   readFileSync,
   readdirSync,
   renameSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -229,6 +231,16 @@ describe('an export with a passphrase', () => {
     expect([...opened.keys.keys()]).toEqual([...content.keys.keys()]);
     expect(opened.head.appliancePassword).toBe(content.head.appliancePassword);
     expect(await readMaskingKey(there, imported.id)).toEqual(KEY_BYTES);
+  });
+
+  test.each(['640', '644'])('is private, even over a file of mode %s', async (mode) => {
+    const here = await newBackupsFixture();
+    const { record } = await addBackup(here);
+    const path = join(here.home.root, 'exported');
+    writeFileSync(path, 'old');
+    chmodSync(path, mode);
+    await here.backups.exportTo(record.id, path, PASSPHRASE);
+    expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
   test('is refused with a wrong passphrase or if damaged, and leaves nothing behind', async () => {

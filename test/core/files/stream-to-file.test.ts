@@ -1,16 +1,18 @@
 // These call the bundled `decryptFile` in a process of its own, which can exit or change user.
-import { spawnSync } from 'node:child_process';
+// @module-tag acl
+import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { encryptStream } from '../../../src/client/envelope/envelope.js';
+import { replaceWithStream } from '../../../src/core/files/stream-to-file.js';
 import { packageFile } from '../../../src/core/package-file.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const [ROOT, ALICE, BOB, TEAM, STRANGERS] = [0, 60_001, 60_002, 60_010, 60_011];
-/** more than two steps of a copy */
+/** several chunks */
 const PLAINTEXT = randomBytes(2_500_000);
 const generateDataKey = async () => ({
   Plaintext: Buffer.alloc(32, 9),
@@ -25,7 +27,12 @@ interface Script {
   readonly meanwhile?: string;
 }
 
-const AS_ALICE = `process.setgroups([${TEAM}]);
+const WITHOUT_KOFFI = "process.dlopen = () => { throw new Error('left out'); };";
+/** Another user may be unable to read the checkout, so koffi is loaded before the change. */
+const LOAD_KOFFI = `require('node:module').createRequire(process.argv[1])(
+  '@koromix/koffi-' + process.platform + '-' + process.arch);`;
+
+const AS_ALICE = `${LOAD_KOFFI} process.setgroups([${TEAM}]);
   process.setgid(${ALICE}); process.setuid(${ALICE});`;
 
 function prepare(folderMode = 0o777) {
@@ -82,26 +89,109 @@ test.each([
   expect(scene.list()).toEqual({ out });
 });
 
-test.each([
-  ['600', 'renamed'],
-  ['644', 'renamed'],
-  ['640', 'copied'],
-  ['440', 'copied'],
-])('over a file of mode %s, the result is %s', (mode, how) => {
-  const scene = prepare();
-  scene.create(Number.parseInt(mode, 8));
-  fs.linkSync(scene.out, join(scene.folder, 'link'));
-  expect(scene.decrypt()).toBe('done');
-  const link = `${how === 'copied' ? 'plaintext' : '3 bytes'} ${mode}`;
-  expect(scene.list()).toEqual({ out: `plaintext ${mode}`, link });
+const MODES = ['600', '644', '640', '440', '660'];
+
+test.each(MODES)(
+  'a file of mode %s is replaced, and its hard link keeps the old content',
+  (mode) => {
+    const scene = prepare();
+    scene.create(Number.parseInt(mode, 8));
+    fs.linkSync(scene.out, join(scene.folder, 'link'));
+    expect(scene.decrypt()).toBe('done');
+    expect(scene.list()).toEqual({ out: `plaintext ${mode}`, link: `3 bytes ${mode}` });
+  },
+);
+
+test.each(['600', '640'])('a kill at any call leaves a file of mode %s old or new', (mode) => {
+  const found = new Set<string>();
+  // each run is killed after one more call that changes a file, until one is not
+  for (let calls = 1, outcome = ''; outcome === '' && calls < 20; calls++) {
+    const scene = prepare();
+    scene.create(Number.parseInt(mode, 8));
+    const before = `let left = ${calls};
+      for (const name of ['ftruncateSync', 'writeFileSync', 'fchmodSync', 'rmSync']) {
+        const call = fs[name];
+        fs[name] = (...values) => {
+          call(...values);
+          if (--left === 0) process.kill(process.pid, 'SIGKILL');
+        };
+      }`;
+    outcome = scene.decrypt({ before });
+    found.add(describeFile(scene.out));
+  }
+  expect([...found]).toEqual([`3 bytes ${mode}`, `plaintext ${mode}`]);
 });
 
-test('a copy leaves nothing of a longer file', () => {
+test('of two writers at once, one gives the whole result', async () => {
   const scene = prepare();
   scene.create(0o640);
-  fs.truncateSync(scene.out, 2 * PLAINTEXT.length);
-  scene.decrypt();
-  expect(scene.list()).toEqual({ out: 'plaintext 640' });
+  const contents = [PLAINTEXT, Buffer.alloc(PLAINTEXT.length + 1)];
+  const output = { path: scene.out, name: 'out' };
+  await Promise.all(contents.map((content) => replaceWithStream([content], output)));
+  const result = fs.readFileSync(scene.out);
+  expect(contents.filter((content) => content.equals(result))).toHaveLength(1);
+  expect(fs.readdirSync(scene.folder)).toEqual(['out']);
+});
+
+test('a rename that fails leaves the old file, and nothing else', () => {
+  const scene = prepare();
+  scene.create(0o640);
+  const before = `fs.promises.rename = async () => {
+    throw Object.assign(new Error(), { code: 'ENOSPC' }); };`;
+  expect(scene.decrypt({ before })).toMatch(/^ENOSPC /);
+  expect(scene.list()).toEqual({ out: '3 bytes 640' });
+});
+
+test.each([
+  ['600', /^done$/, 'plaintext'],
+  ['644', /^done$/, 'plaintext'],
+  ['640', /^KeyspanUsage .*ACL cannot be read.*Give it mode 600.*left out/, '3 bytes'],
+])('without koffi, a file of mode %s gives %s', (mode, outcome, content) => {
+  const scene = prepare();
+  scene.create(Number.parseInt(mode, 8));
+  expect(scene.decrypt({ before: WITHOUT_KOFFI })).toMatch(outcome);
+  expect(scene.list()).toEqual({ out: `${content} ${mode}` });
+});
+
+test('a file of mode 600 loads no native code', () => {
+  const scene = prepare();
+  scene.create(0o600);
+  expect(scene.decrypt({ before: "process.dlopen = () => console.log('loaded');" })).toBe('done');
+});
+
+const setAcl = (...words: string[]) => execFileSync('setfacl', words);
+const getAcl = (path: string) => execFileSync('getfacl', ['-cnp', path], { encoding: 'utf8' });
+
+describe.each([
+  ['no default ACL', ['-k']],
+  ['a default ACL', ['-dm', `u:${BOB}:rw,g:${STRANGERS}:r`]],
+])('in a folder with %s', { tags: 'linux' }, (_, folderAcl) => {
+  test.each([
+    'u::rw,g::r,o::-',
+    'u::rw,g::rw,o::r',
+    `u::rw,u:${ALICE}:r,g::-,o::-`,
+    `u::r,g:${TEAM}:rw,g::-,m::r,o::-`,
+    `u::rw,u:${ALICE}:-,g::r,o::r`,
+  ])('the ACL %s stays as it is', (acl) => {
+    const scene = prepare();
+    scene.create(0o600);
+    setAcl('--set', acl, scene.out);
+    setAcl(...folderAcl, scene.folder);
+    const before = getAcl(scene.out);
+    expect(scene.decrypt()).toBe('done');
+    expect([describeFile(scene.out), getAcl(scene.out)]).toEqual([
+      expect.stringContaining('plaintext'),
+      before,
+    ]);
+  });
+
+  test('a new file gets the ACL that > would give it', () => {
+    const scene = prepare();
+    setAcl(...folderAcl, scene.folder);
+    execFileSync('sh', ['-c', 'umask 022; : > other'], { cwd: scene.folder });
+    expect(scene.decrypt()).toBe('done');
+    expect(getAcl(scene.out)).toBe(getAcl(join(scene.folder, 'other')));
+  });
 });
 
 test.each([
@@ -122,25 +212,6 @@ test.each([
   scene.create(0o644);
   expect(scene.decrypt({ meanwhile })).toBe('');
   expect(scene.list()).toEqual({ out: '3 bytes 644', ...left });
-});
-
-test('an exit finishes a copy that has begun', () => {
-  const scene = prepare();
-  scene.create(0o640);
-  const before = `const { ftruncateSync } = fs;
-    fs.ftruncateSync = (fd) => { ftruncateSync(fd); setImmediate(() => process.exit()); };`;
-  expect(scene.decrypt({ before })).toBe('');
-  expect(scene.list()).toEqual({ out: 'plaintext 640' });
-});
-
-test('a copy that fails keeps the result, and names it', () => {
-  const scene = prepare();
-  scene.create(0o640);
-  const before =
-    "fs.writeFileSync = () => { throw Object.assign(new Error(), { code: 'ENOSPC' }); };";
-  const [, kept] =
-    /^ENOSPC .* is now incomplete.* is in (.*)$/.exec(scene.decrypt({ before })) ?? [];
-  expect(describeFile(kept)).toBe('plaintext 600');
 });
 
 test.each([
@@ -167,8 +238,8 @@ describe('with several users', () => {
     [ROOT, '600', [BOB, TEAM], [BOB, TEAM]],
     [ROOT, '640', [BOB, TEAM], [BOB, TEAM]],
     [ROOT, '644', [BOB, TEAM], [BOB, TEAM]],
-    [ALICE, '440', [ALICE, STRANGERS], [ALICE, STRANGERS]],
-    [ALICE, '660', [BOB, TEAM], [BOB, TEAM]],
+    [ALICE, '640', [ALICE, TEAM], [ALICE, TEAM]],
+    [ALICE, '440', [ALICE, TEAM], [ALICE, TEAM]],
     [ALICE, '664', [BOB, TEAM], [ALICE, TEAM]],
     [ALICE, '644', [BOB, STRANGERS], [ALICE, ALICE]],
     [ALICE, '600', [ALICE, STRANGERS], [ALICE, ALICE]],
@@ -181,14 +252,28 @@ describe('with several users', () => {
 
   test.each([
     ['600', [BOB, TEAM], 'cannot keep that owner'],
-    ['640', [BOB, TEAM], 'EACCES'],
+    ['640', [BOB, TEAM], 'cannot keep that owner'],
+    ['660', [BOB, TEAM], 'cannot keep that owner'],
+    ['440', [ALICE, STRANGERS], 'cannot keep its group'],
     ['664', [ALICE, STRANGERS], 'cannot keep its group'],
     ['604', [ALICE, STRANGERS], 'cannot keep its group'],
   ])('a user is refused a file of mode %s and owners %j', (mode, owners, why) => {
     const scene = prepare();
     scene.create(Number.parseInt(mode, 8), ...owners);
-    expect(scene.decrypt({ before: AS_ALICE })).toContain(why);
+    const meanwhile = "throw new Error('the work has begun')";
+    expect(scene.decrypt({ before: AS_ALICE, meanwhile })).toContain(why);
     expect(scene.list()).toEqual({ out: `3 bytes ${mode}` });
+  });
+
+  test.for([
+    [`u::rw,u:${BOB}:r,g::-,o::r`, [ALICE, STRANGERS], 'cannot keep its group'],
+    [`u::rw,u:${ALICE}:-,g::r,o::r`, [BOB, TEAM], 'cannot keep that owner'],
+  ] as const)('the ACL %s needs the owners %j', { tags: 'linux' }, ([acl, owners, why]) => {
+    const scene = prepare();
+    scene.create(0o644, ...owners);
+    setAcl('--set', acl, scene.out);
+    expect(scene.decrypt({ before: AS_ALICE })).toContain(why);
+    expect(scene.list()).toEqual({ out: '3 bytes 644' });
   });
 
   test("a folder's setgid bit does not change the group of a file", () => {

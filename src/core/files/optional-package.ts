@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { KeyspanError } from '../errors.js';
-import { isTruncated } from '../files/truncated-library.js';
+import { isTruncated } from './truncated-library.js';
 
 /**
  * Loads one of the optional dependencies, which have a binary for each platform.
@@ -29,7 +29,12 @@ export function loadOptionalPackage(name: string): unknown {
   }
 }
 
-/** Loads the binary of koffi, through which the HSMs serve SoftHSM2's tokens. */
-export function loadKoffiBinary(): void {
-  loadOptionalPackage(`@koromix/koffi-${process.platform}-${process.arch}`);
+/** The part of koffi that its binary offers without its JavaScript. */
+export interface Koffi {
+  load(library: null): { func(declaration: string): (...values: unknown[]) => unknown };
+  errno(): number;
 }
+
+/** Loads the binary of koffi, which calls C functions. */
+export const loadKoffiBinary = (): Koffi =>
+  loadOptionalPackage(`@koromix/koffi-${process.platform}-${process.arch}`) as Koffi;
