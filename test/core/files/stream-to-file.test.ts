@@ -1,84 +1,18 @@
-// These call the bundled `decryptFile` in a process of its own, which can exit or change user.
-// @module-tag acl
-import { execFileSync, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { encryptStream } from '../../../src/client/envelope/envelope.js';
 import { replaceWithStream } from '../../../src/core/files/stream-to-file.js';
-import { packageFile } from '../../../src/core/package-file.js';
-import { temporaryDirectory } from '../../support/temporary-directory.js';
-
-const [ROOT, ALICE, BOB, TEAM, STRANGERS] = [0, 60_001, 60_002, 60_010, 60_011];
-/** several chunks */
-const PLAINTEXT = randomBytes(2_500_000);
-const generateDataKey = async () => ({
-  Plaintext: Buffer.alloc(32, 9),
-  CiphertextBlob: Buffer.from('blob'),
-});
-const SEALED = await buffer(encryptStream({ generateDataKey }, PLAINTEXT, { keyId: 'k' }));
-
-interface Script {
-  /** runs before the call */
-  readonly before?: string;
-  /** runs while the partial file exists */
-  readonly meanwhile?: string;
-}
-
-const WITHOUT_KOFFI = "process.dlopen = () => { throw new Error('left out'); };";
-/** Another user may be unable to read the checkout, so koffi is loaded before the change. */
-const LOAD_KOFFI = `require('node:module').createRequire(process.argv[1])(
-  '@koromix/koffi-' + process.platform + '-' + process.arch);`;
-
-const AS_ALICE = `${LOAD_KOFFI} process.setgroups([${TEAM}]);
-  process.setgid(${ALICE}); process.setuid(${ALICE});`;
-
-function prepare(folderMode = 0o777) {
-  const root = temporaryDirectory();
-  fs.chmodSync(root, 0o755);
-  fs.writeFileSync(join(root, 'sealed'), SEALED);
-  fs.chmodSync(join(root, 'sealed'), 0o644);
-  const folder = join(root, 'folder');
-  fs.mkdirSync(folder);
-  fs.chmodSync(folder, folderMode);
-  const out = join(folder, 'out');
-  return {
-    folder,
-    out,
-    create(mode: number, uid = -1, gid = -1): void {
-      fs.writeFileSync(out, 'old');
-      fs.chownSync(out, uid, gid);
-      fs.chmodSync(out, mode);
-    },
-    /** @returns `done`, or the error's code and message */
-    decrypt({ before = '', meanwhile = '' }: Script = {}): string {
-      const script = `const fs = require('node:fs');
-        const { decryptFile } = require(process.argv[1]);
-        process.umask(0o022);
-        ${before}
-        const decrypt = async () => { ${meanwhile}; return { Plaintext: Buffer.alloc(32, 9) }; };
-        decryptFile({ decrypt }, '../sealed', 'out').then(
-          () => console.log('done'), (error) => console.log(error.code, error.message));`;
-      const args = ['-e', script, packageFile('dist/library/client.cjs')];
-      return spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' }).stdout.trim();
-    },
-    /** Each file of the folder, by its name without the random part. */
-    list: () =>
-      Object.fromEntries(
-        fs
-          .readdirSync(folder)
-          .map((name) => [name.replace(/\.\w{12}\./, '.'), describeFile(join(folder, name))]),
-      ),
-  };
-}
-
-function describeFile(path: string): string {
-  const content = fs.readFileSync(path);
-  const what = content.equals(PLAINTEXT) ? 'plaintext' : `${content.length} bytes`;
-  return `${what} ${(fs.statSync(path).mode & 0o777).toString(8)}`;
-}
+import {
+  ALICE,
+  AS_ALICE,
+  BOB,
+  describeFile,
+  PLAINTEXT,
+  prepare,
+  ROOT,
+  STRANGERS,
+  TEAM,
+} from './output-scene.js';
 
 test.each([
   ['022', 'plaintext 644'],
@@ -142,6 +76,8 @@ test('a rename that fails leaves the old file, and nothing else', () => {
   expect(scene.list()).toEqual({ out: '3 bytes 640' });
 });
 
+const WITHOUT_KOFFI = "process.dlopen = () => { throw new Error('left out'); };";
+
 test.each([
   ['600', /^done$/, 'plaintext'],
   ['644', /^done$/, 'plaintext'],
@@ -157,41 +93,6 @@ test('a file of mode 600 loads no native code', () => {
   const scene = prepare();
   scene.create(0o600);
   expect(scene.decrypt({ before: "process.dlopen = () => console.log('loaded');" })).toBe('done');
-});
-
-const setAcl = (...words: string[]) => execFileSync('setfacl', words);
-const getAcl = (path: string) => execFileSync('getfacl', ['-cnp', path], { encoding: 'utf8' });
-
-describe.each([
-  ['no default ACL', ['-k']],
-  ['a default ACL', ['-dm', `u:${BOB}:rw,g:${STRANGERS}:r`]],
-])('in a folder with %s', { tags: 'linux' }, (_, folderAcl) => {
-  test.each([
-    'u::rw,g::r,o::-',
-    'u::rw,g::rw,o::r',
-    `u::rw,u:${ALICE}:r,g::-,o::-`,
-    `u::r,g:${TEAM}:rw,g::-,m::r,o::-`,
-    `u::rw,u:${ALICE}:-,g::r,o::r`,
-  ])('the ACL %s stays as it is', (acl) => {
-    const scene = prepare();
-    scene.create(0o600);
-    setAcl('--set', acl, scene.out);
-    setAcl(...folderAcl, scene.folder);
-    const before = getAcl(scene.out);
-    expect(scene.decrypt()).toBe('done');
-    expect([describeFile(scene.out), getAcl(scene.out)]).toEqual([
-      expect.stringContaining('plaintext'),
-      before,
-    ]);
-  });
-
-  test('a new file gets the ACL that > would give it', () => {
-    const scene = prepare();
-    setAcl(...folderAcl, scene.folder);
-    execFileSync('sh', ['-c', 'umask 022; : > other'], { cwd: scene.folder });
-    expect(scene.decrypt()).toBe('done');
-    expect(getAcl(scene.out)).toBe(getAcl(join(scene.folder, 'other')));
-  });
 });
 
 test.each([
@@ -263,17 +164,6 @@ describe('with several users', () => {
     const meanwhile = "throw new Error('the work has begun')";
     expect(scene.decrypt({ before: AS_ALICE, meanwhile })).toContain(why);
     expect(scene.list()).toEqual({ out: `3 bytes ${mode}` });
-  });
-
-  test.for([
-    [`u::rw,u:${BOB}:r,g::-,o::r`, [ALICE, STRANGERS], 'cannot keep its group'],
-    [`u::rw,u:${ALICE}:-,g::r,o::r`, [BOB, TEAM], 'cannot keep that owner'],
-  ] as const)('the ACL %s needs the owners %j', { tags: 'linux' }, ([acl, owners, why]) => {
-    const scene = prepare();
-    scene.create(0o644, ...owners);
-    setAcl('--set', acl, scene.out);
-    expect(scene.decrypt({ before: AS_ALICE })).toContain(why);
-    expect(scene.list()).toEqual({ out: '3 bytes 644' });
   });
 
   test("a folder's setgid bit does not change the group of a file", () => {
