@@ -145,7 +145,8 @@ for name in security-groups subnets route-tables; do
 done
 aws kms describe-custom-key-stores --output json > key-stores.json || true
 # A restored cluster must take over the key store of its ancestor, if that is gone.
-if grep -q '"SourceBackupId"' clusters.json; then
+# A degraded HSM may have keys of a store that has moved to a related cluster.
+if grep -q -e '"SourceBackupId"' -e '"DEGRADED"' clusters.json; then
   aws cloudhsmv2 describe-clusters --output json > region.json \\
     --query '${REGION_QUERY}' || true
 fi

@@ -103,7 +103,7 @@ async function describeOnAws(options: AwsOptions, { id, record }: RunningCluster
   };
   const hasStore =
     (outputs['key-stores'] as { CustomKeyStores: unknown[] }).CustomKeyStores.length > 0;
-  if (record.sourceBackupId && hasStore) {
+  if (hasStore) {
     const clusters = await listAll('Clusters', record.region);
     outputs['region'] = { RegionClusters: clusters.map(toRegionCluster) };
   }

@@ -13,13 +13,15 @@ function diagnose(
   cluster: ServedCluster,
   { arn, state }: KeySummary,
 ): TriedKey {
-  if (state !== 'Enabled') return { KeyArn: arn, Result: 'untried', Reason: state };
+  const untried = { KeyArn: arn, Result: 'untried', Reason: state } as const;
+  if (state !== 'Enabled' && state !== 'Disabled') return untried;
   const key = inventory.findByArn(arn);
   // a key in a key store cannot be rotated, so it has only one material
   const [material] = key ? inventory.listHeldMaterials(key) : [];
-  if (!material || diagnoseMaterial(cluster, material.hsmKey) === 'material-lost') {
-    return { KeyArn: arn, Result: 'missing' };
-  }
+  const trouble = material && diagnoseMaterial(cluster, material.hsmKey);
+  if (!material || trouble === 'material-lost') return { KeyArn: arn, Result: 'missing' };
+  if (trouble) return { KeyArn: arn, Result: 'failed', Reason: trouble };
+  if (state === 'Disabled') return untried;
   const cause = diagnoseKey(cluster, material.hsmKey);
   if (cause) return { KeyArn: arn, Result: 'untried', Reason: cause };
   return { KeyArn: arn, Result: 'working' };

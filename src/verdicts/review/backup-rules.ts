@@ -137,8 +137,9 @@ export const BACKUP_RULES = {
         items.length > 0 ? items.every((one) => isElsewhere(one, given)) : lists.length > 1,
       );
       if (!hasOther) throw new Unchecked("it needs another region's describe-backups");
+      const whose = findBestBackup(given, 'elsewhere') ? " of this cluster's own backups" : '';
       yield {
-        text: 'The other regions that were listed have no READY copy.',
+        text: `The other regions that were listed have no READY copy${whose}.`,
         repair: copyToOtherRegion,
       };
     },

@@ -148,20 +148,35 @@ export function listKeyIds(keys: readonly TriedKey[]): string {
 export const nameKeys = (keys: readonly TriedKey[]): string =>
   `${count(keys.length, 'KMS key')}: ${listKeyIds(keys)}`;
 
+/** Whether a backup is this cluster's own, and the cluster was restored without the key. */
+function isMissingFromSource(given: Case, backup: Backup, key: TriedKey): boolean {
+  const { ClusterId, SourceBackupId } = given.cluster;
+  if (findOwner(backup) !== ClusterId || SourceBackupId === undefined) return false;
+  return !isOlderThan(key, findSourceTime(given, ClusterId) ?? 0);
+}
+
+/** False for a key without a date, because then no backup is known to be new enough. */
+export function canHaveLostKey(given: Case, backup: Backup, key: TriedKey): boolean {
+  const { CreateTimestamp: restoredMs = Infinity } = given.cluster;
+  if (!isOlderThan(key, backup.CreateTimestamp)) return false;
+  // this cluster never got a lost key from between its source backup and its own creation
+  return !(isOlderThan(key, restoredMs) && isMissingFromSource(given, backup, key));
+}
+
 /**
  * A move copies the keys that the restored backup lacks, and no output says when. So a backup from
  * the first week of the new cluster may lack such a key, although the key is older.
  */
 function listPossiblyCopied(
   given: Case,
-  keys: StoreKeys,
+  { dated }: StoreKeys,
   { backup, untilMs }: Coverage,
 ): TriedKey[] {
-  const { ClusterId, SourceBackupId, CreateTimestamp: restoredMs = 0 } = given.cluster;
-  const isOwn = findOwner(backup) === ClusterId;
-  if (SourceBackupId === undefined || !isOwn || untilMs > restoredMs + WEEK_MS) return [];
-  const later = listLacking(keys, findSourceTime(given, ClusterId) ?? 0);
-  return later.filter((key) => isOlderThan(key, untilMs));
+  const { CreateTimestamp: restoredMs = 0 } = given.cluster;
+  if (untilMs > restoredMs + WEEK_MS) return [];
+  return dated.filter(
+    (key) => isOlderThan(key, untilMs) && isMissingFromSource(given, backup, key),
+  );
 }
 
 /** @returns messages about the keys that a backup may lack, although no date shows that */

@@ -2,10 +2,12 @@
 import { isOtherUser, Unchecked, UnknownValue, type IsIrrelevant } from './evidence.js';
 import type { Item } from './outputs.js';
 import { toFields, type Fields } from './pages.js';
-import { listApprovers, type Case } from './case.js';
+import { isAdmin, listApprovers, type Case } from './case.js';
+import { isSafe, judgeSafety } from './key-safety.js';
 import { distrust, reachKeyQuorum, restrictExport } from './remedies/keys.js';
 import type { Plan } from './remedies/plan.js';
 import { guide, unlessRunning, type Issue, type ReviewRule } from './rule.js';
+import { findOwnStore, type Store } from './stores.js';
 
 type Key = Item<'keys'>;
 
@@ -46,12 +48,16 @@ function describeQuorum(key: Key, { evidence }: Case): string | false {
   return length < needed && `needs ${needed} approvals, and ${length} of its users can approve`;
 }
 
+const hasListedKeys = ({ evidence }: Case): boolean =>
+  evidence.listPages('keys').some(({ items, unread }) => items.length + unread.length > 0);
+
 /**
  * A list does not name its cluster, but a crypto-user sees the keys that it owns or shares.
  * @throws Unchecked if it is empty, or if a page has only the keys of users whom this cluster lacks
  */
-function requireKnownHolders({ evidence }: Case): void {
-  if (evidence.listPages('keys').every(({ items, unread }) => items.length + unread.length === 0)) {
+function requireKnownHolders(given: Case): void {
+  const { evidence } = given;
+  if (!hasListedKeys(given)) {
     throw new Unchecked('key list is empty. List the keys of a crypto-user who owns some');
   }
   const users = !evidence.hasUnread('users') && evidence.find('users');
@@ -66,6 +72,26 @@ function requireKnownHolders({ evidence }: Case): void {
   }
 }
 
+/** The cluster's key store, if its kmsuser is the only crypto-user and no key is listed. */
+function findStoreOfSoleOwner(given: Case): Store | undefined {
+  const { evidence } = given;
+  if (evidence.hasUnread('users') || hasListedKeys(given)) return undefined;
+  const owners = evidence
+    .find('users')
+    ?.filter((user) => !isAdmin(user) && !user.role.startsWith('internal'));
+  const isAlone = owners?.length === 1 && owners[0]?.username === 'kmsuser';
+  return isAlone ? findOwnStore(given) : undefined;
+}
+
+/** Nobody can log in as kmsuser to list its keys, so the trial of the KMS keys stands for that. */
+function unlessKeysToList(given: Case): string | false {
+  const exemption = unlessRunning(given);
+  if (exemption) return exemption;
+  const store = findStoreOfSoleOwner(given);
+  if (!store || !isSafe(judgeSafety(given, store))) return false;
+  return 'kmsuser is the only crypto-user. Its KMS keys work, and no other key of it was seen';
+}
+
 interface KeyJudge {
   /** says what is wrong with a key, after its name */
   readonly describe: (key: Key, given: Case) => string | false | undefined;
@@ -76,6 +102,9 @@ interface KeyJudge {
 
 const judgeEach = ({ describe, isSound, repair }: KeyJudge) =>
   function* (given: Case): Iterable<Issue> {
+    if (findStoreOfSoleOwner(given)) {
+      throw new Unchecked('kmsuser is the only crypto-user, so every KMS key must work in a trial');
+    }
     const keys = given.evidence.listKnown('keys', isSound);
     for (const key of keys) {
       const problem = describe(key, given);
@@ -122,7 +151,7 @@ export const KEY_RULES = {
       'and take it away.',
     fix: 'Unless an application exports the key, set wrap-with-trusted, which cannot be undone.',
     source: guide('bp-hsm-key-management'),
-    exempt: unlessRunning,
+    exempt: unlessKeysToList,
     judge: judgeExports,
   },
   'trusted-key-decrypts': {
@@ -135,7 +164,7 @@ export const KEY_RULES = {
       "other key's secret.",
     fix: 'Stop trusting the key, but keep it for what it has wrapped.',
     source: `inferred from the ${guide('bp-application-integration')}`,
-    exempt: unlessRunning,
+    exempt: unlessKeysToList,
     judge: judgeEach({
       describe: ({ attributes: { trusted, wrap, decrypt } }) =>
         trusted && wrap && decrypt && `has trusted=${trusted}, wrap=${wrap} and decrypt=${decrypt}`,
@@ -156,7 +185,7 @@ export const KEY_RULES = {
       'approval key.',
     fix: "Have more of the key's users register approval keys.",
     source: `inferred from the ${guide('quorum-auth-chsm-cli-service-names')}`,
-    exempt: unlessRunning,
+    exempt: unlessKeysToList,
     judge: judgeEach({
       describe: describeQuorum,
       isSound: hasNoQuorum,

@@ -3,7 +3,7 @@ import { lastPart } from '../../core/arn.js';
 import { count } from '../analysis/record-text.js';
 import type { Case } from './case.js';
 import { Unchecked } from './evidence.js';
-import { examineFailedKey } from './remedies/failed-key.js';
+import { examineFailedKey, startHolders } from './remedies/failed-key.js';
 import { recoverMaterial } from './remedies/lost-material.js';
 import type { Issue } from './rule.js';
 import { findOwnStore, type Store } from './stores.js';
@@ -11,6 +11,7 @@ import {
   DENIED,
   findTrial,
   isDenied,
+  isHolderDown,
   joinReasons,
   type Trial,
   type TriedKey,
@@ -31,15 +32,31 @@ const FAILED_KEY = {
     'material, which is lost for good with the last cluster or backup that has it.',
 };
 
+const HOLDER_DOWN = {
+  problem: 'The HSMs that may have the material of a KMS key are down',
+  harm:
+    'Nothing that such a key has encrypted can be decrypted now. Deleting those HSMs may lose ' +
+    'the material for good.',
+  fix: 'Delete no HSM, cluster or backup, and start the HSMs that are down.',
+};
+
 /** Each key is an issue, so that a baseline which accepts one loss does not hide the next. */
 export function* judgeTriedKeys(given: Case, store: Store): Iterable<Issue> {
-  for (const { KeyArn, Result, Reason = 'no reason' } of findTrial(given, store)?.keys ?? []) {
+  for (const key of findTrial(given, store)?.keys ?? []) {
+    const { KeyArn, Result, Reason = 'no reason' } = key;
     if (Result === 'missing') {
       yield {
         about: `the material of ${lastPart(KeyArn)}`,
         text: `The cluster lacks the material of ${KeyArn}.`,
         wording: MISSING_MATERIAL,
         repair: recoverMaterial,
+      };
+    } else if (isHolderDown(key)) {
+      yield {
+        about: `the trial of ${lastPart(KeyArn)}`,
+        text: `No active HSM has the material of ${KeyArn}.`,
+        wording: HOLDER_DOWN,
+        repair: startHolders,
       };
     } else if (Result === 'failed') {
       yield {

@@ -237,7 +237,8 @@ const trial = open({
   Keys: all(
     open({
       KeyArn: word,
-      Result: oneOf('working', 'missing', 'untried'),
+      /** `failed` comes only from the daemon */
+      Result: oneOf('working', 'missing', 'failed', 'untried'),
       Reason: reason,
       /** only from the daemon */
       CreationDate: optional(time),

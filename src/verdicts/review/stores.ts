@@ -78,3 +78,18 @@ export function findStrayStore(given: Case): Store | undefined {
     (store) => hasLostCluster(given, store) && mayBeRelated(given, store) && mayHaveKmsUser(given),
   );
 }
+
+/**
+ * The stores whose material the cluster may have. A store that has moved on may have left the only
+ * copy of a key behind, so it counts unless the certificates show another backup history.
+ * @returns undefined if the evidence does not show them
+ */
+export function listDependentStores(given: Case): Store[] | undefined {
+  // nobody can create a key before the activation
+  if (given.cluster.State.includes('INITIALIZE')) return [];
+  const store = findOwnStore(given) ?? findStoreOfOrigin(given);
+  if (store) return [store];
+  if (!mayHaveKmsUser(given)) return [];
+  if (!given.evidence.find('keyStores')) return undefined;
+  return listStores(given).filter((other) => compareCertificates(given, other) !== 'unrelated');
+}

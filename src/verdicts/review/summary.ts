@@ -6,6 +6,7 @@ import {
   countByZone,
   DAY_MS,
   findExpiry,
+  findOwner,
   formatDate,
   formatTime,
   isAdmin,
@@ -19,6 +20,7 @@ import {
   type Case,
 } from './case.js';
 import { findAuthorities } from './certificates/authorities.js';
+import { findBestBackup } from './key-coverage.js';
 
 const join = (parts: readonly string[] | undefined): string | undefined =>
   parts && (parts.join(', ') || 'none');
@@ -38,6 +40,15 @@ function describeAge({ CreateTimestamp }: Backup, atMs: number): string {
   return days < 1 ? 'less than a day old' : `${count(days, 'day')} old`;
 }
 
+/** After a move, the only copy may be of a cluster from which this one descends. */
+function describeCopy(given: Case): string {
+  const copy = listCopies(given)[0] ?? findBestBackup(given, 'elsewhere')?.backup;
+  if (!copy) return 'none was listed';
+  const owner = findOwner(copy);
+  const origin = owner === given.cluster.ClusterId ? '' : `, from ${owner}`;
+  return `${nameBackup(copy)}, ${describeAge(copy, given.atMs)}${origin}`;
+}
+
 function findEnforcement({ evidence }: Case): string | undefined {
   const [level] = evidence.find('enforcement') ?? [];
   // mutual TLS cannot be enforced without a trust anchor
@@ -53,7 +64,6 @@ export function summarize(given: Case): Record<string, string> {
   const backups = evidence.find('backups');
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
     join(all.slice(0, 1).map(nameBackup));
-  const [copy] = listCopies(given);
   const keys = evidence.find('keys');
   const entries = {
     cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),
@@ -76,9 +86,7 @@ export function summarize(given: Case): Record<string, string> {
       certificates.trustAnchor ?? findAuthorities(given),
     ),
     'latest backup': backups && describeBackups(listOwn(backups, ClusterId)),
-    'remote copy': copy
-      ? `${describeBackups([copy])}, ${describeAge(copy, atMs)}`
-      : 'none was listed',
+    'remote copy': describeCopy(given),
     keys: keys && `${keys.length} listed; other crypto-users may have more`,
   };
   return Object.fromEntries(

@@ -8,6 +8,8 @@ export type TriedKey = Item<'trials' | 'collectedTrials'>['Keys'][number];
 
 export interface Trial {
   readonly keys: readonly TriedKey[];
+  /** the keys that are pending deletion, which `keys` leaves out */
+  readonly givenUp: readonly TriedKey[];
   /** why the account's keys could not be listed */
   readonly listErrorCode: string | undefined;
   /** whether the evidence has the trials of both scripts */
@@ -30,6 +32,19 @@ const RESULTS: readonly TriedKey['Result'][] = [
 export const DENIED = 'AccessDeniedException';
 export const isDenied = (code: string | undefined): boolean => code === DENIED;
 
+export const isDisabled = ({ Reason }: TriedKey): boolean => Reason === 'Disabled';
+export const hasFailed = ({ Result }: TriedKey): boolean =>
+  Result === 'failed' || Result === 'missing';
+
+/** Only the daemon gives this reason: no active HSM has the material, and some HSM is down. */
+export const isHolderDown = ({ Reason }: TriedKey): boolean => Reason === 'holder-down';
+
+/** The daemons of 0.17.0 and earlier have saved this failure as `untried`. */
+const migrate = (key: TriedKey): TriedKey =>
+  isHolderDown(key) ? { ...key, Result: 'failed' } : key;
+
+const isGivenUp = ({ Reason }: TriedKey): boolean => Reason === 'PendingDeletion';
+
 export const joinReasons = (keys: readonly TriedKey[]): string =>
   [...new Set(keys.map(({ Reason = 'no reason' }) => Reason))].join(', ');
 
@@ -45,7 +60,7 @@ function findOutput<N extends 'trials' | 'collectedTrials'>(
     .find((candidate) => candidate.CloudHsmClusterId === CloudHsmClusterId);
 }
 
-/** @returns undefined without a trial. Keys that are pending deletion have been given up */
+/** @returns undefined without a trial */
 export function findTrial(given: Case, store: Store): Trial | undefined {
   const compared = findOutput(given, 'trials', store);
   const collected = findOutput(given, 'collectedTrials', store);
@@ -53,13 +68,15 @@ export function findTrial(given: Case, store: Store): Trial | undefined {
   // the collecting script has its own result for a key that the other may not use
   const comparedKeys = (compared?.Keys ?? []).filter((key) => !collected || !isDenied(key.Reason));
   const byArn = new Map<string, TriedKey>();
-  for (const key of [...comparedKeys, ...(collected?.Keys ?? [])]) {
+  for (const key of [...comparedKeys.map(migrate), ...(collected?.Keys ?? [])]) {
     const other = byArn.get(key.KeyArn) ?? key;
     const worse = RESULTS.indexOf(key.Result) >= RESULTS.indexOf(other.Result) ? key : other;
     byArn.set(key.KeyArn, { ...worse, CreationDate: key.CreationDate ?? other.CreationDate });
   }
+  const keys = [...byArn.values()];
   return {
-    keys: [...byArn.values()].filter(({ Reason }) => Reason !== 'PendingDeletion'),
+    keys: keys.filter((key) => !isGivenUp(key)),
+    givenUp: keys.filter(isGivenUp),
     listErrorCode: collected?.ListError,
     isMerged: compared !== undefined && collected !== undefined,
   };

@@ -82,6 +82,7 @@ const COMBINATIONS = [
   withStore('lockout by a deleted approver'),
   withStore('lockout by wrong passwords'),
   withStore('restored, with the original emptied', 'a missed user', 'a missed trust anchor'),
+  withStore('a failed key store', 'a degraded HSM'),
   withHistory('restored twice, with both originals deleted'),
   withHistory('restored, with a KMS key from before the store was moved by hand'),
   ...(await fc.sample(fc.noBias(RANDOM), { seed: fuzzSeed(110), numRuns: sampleSize(1, 100) })),

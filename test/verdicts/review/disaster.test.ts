@@ -136,6 +136,11 @@ describe('the copy in another region', () => {
     expect(finding?.text ?? rule.reason ?? rule.caveat ?? '').toMatch(words ?? /^$/);
   });
 
+  test("is in the summary after a move, although it is the old cluster's", async () => {
+    const { summary } = await reviewWith({ ...ofOriginal(60), ...collected([key(70), key(1)]) });
+    expect(summary['remote copy']).toMatch(/^second of .*, 60 days old, from cluster-original$/);
+  });
+
   test.each([
     ['no trial', {}],
     ['a denied list', collected([], { ListError: 'AccessDeniedException' })],

@@ -5,8 +5,8 @@ import { packageFile } from '../../../src/core/package-file.js';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
 import { isUnchecked } from '../../../src/protocol/review-terms.js';
 import { formatReview } from '../../../src/verdicts/review-report.js';
-import { BACKUP, ID, NOW, review } from '../../support/review/saved-outputs.js';
-import { changeOutputs, DAY, STORE } from '../../support/review/whole-outputs.js';
+import { admin, BACKUP, cli, ID, NOW, review } from '../../support/review/saved-outputs.js';
+import { changeOutputs, cryptoUser, DAY, STORE } from '../../support/review/whole-outputs.js';
 
 const WORKING = { Result: 'working', Reason: null };
 const MISSING = { Result: 'missing' };
@@ -45,6 +45,8 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   ['a key that is pending deletion', tried([untried('PendingDeletion')]), 'passed', undefined],
   ['a denied key', tried([WORKING, untried('AccessDeniedException')]), 'not checked', ONE_UNTRIED],
   ['a disconnection during the trial', tried([untried('Unavailable')]), 'not checked', ONE_UNTRIED],
+  ['a key whose HSMs are down', tried([{ ...FAILED, Reason: 'holder-down' }]), 'fault', undefined],
+  ['such a key as 0.17.0 has saved it', tried([untried('holder-down')]), 'fault', undefined],
   ['a refused login', tried([untried('login-refused')]), 'fault', ONE_UNTRIED],
   [
     'a trial before a move',
@@ -118,6 +120,25 @@ test.each<[string, Record<string, unknown>, string, unknown]>([
   expect(usual.passed).toBe(result !== 'fault');
   // a rule that has a reason fails --strict
   expect(usual.passed && !isUnchecked(findRule(usual))).toBe(result === 'passed');
+});
+
+test.each<[string, Record<string, unknown>, boolean]>([
+  ['collected keys that work', collected([WORKING]), true],
+  ['keys that the daemon has found working', tried([WORKING]), true],
+  ['an empty list of keys', { ...tried([WORKING]), keys: cli({ matched_keys: [] }) }, true],
+  ['no trial', {}, false],
+  ['a denied list', collected([], { ListError: DENIED }), false],
+  ['a key that was not tried', collected([WORKING, skipped('TRY_KEYS')]), false],
+  ['a disabled key', collected([WORKING, skipped('Disabled')]), false],
+  ['another crypto-user', { ...tried([WORKING]), 'users.data.users.3': cryptoUser('app') }, false],
+  ['no store', { 'stores.CustomKeyStores': [] }, false],
+])('--strict needs no list of keys if kmsuser is alone, with %s', async (_, changes, passes) => {
+  const alone = { 'users.data.users.3': admin('erin'), keys: undefined };
+  const result = await reviewWith({ ...alone, ...changes }, { strict: true });
+  expect(result.passed).toBe(passes);
+  expect(result.rules.find(({ id }) => id === 'key-exportable').result).toBe(
+    passes ? 'not applicable' : 'not checked',
+  );
 });
 
 test('without a trial the report says so', async () => {

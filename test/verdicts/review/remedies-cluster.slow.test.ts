@@ -4,6 +4,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { eventually } from '../../support/daemon/daemon-fixture.js';
 import { AS_ADMIN, ReviewedCluster } from '../../support/review/reviewed-cluster.js';
 import { MANY_STEPS } from '../../support/step.js';
 
@@ -107,6 +108,33 @@ describe('an active cluster', MANY_STEPS, () => {
     const [, { HsmId: id }] = await cluster.account.active(cluster.id, 2);
     await cluster.hsms.ask('HsmStop', { id });
     await cluster.repair([`hsm-degraded: ${id}`]);
+    await cluster.expectWorking();
+  });
+
+  test('KMS keys that only degraded HSMs have', async () => {
+    const cluster = await ReviewedCluster.start();
+    await cluster.account.createHsm(cluster.id);
+    const all = await cluster.account.active(cluster.id, 3);
+    const inZoneA = ({ AvailabilityZone }) => AvailabilityZone.endsWith('a');
+    const survivor = all.find(inZoneA).HsmId;
+    const holders = all.map(({ HsmId }) => HsmId).filter((id) => id !== survivor);
+    await cluster.account.daemon.waitUntilIdle();
+    await cluster.hsms.ask('HsmStop', { id: survivor });
+    await cluster.createStore();
+    const created = await cluster.kms('CreateKey', { ...cluster.store, Origin: 'AWS_CLOUDHSM' });
+    await cluster.kms('DisableKey', { KeyId: created.KeyMetadata.KeyId });
+    for (const id of holders) await cluster.hsms.ask('HsmStop', { id });
+    await cluster.hsms.ask('HsmStart', { id: survivor });
+    await eventually(async () => {
+      const { Hsms } = await cluster.account.cluster(cluster.id);
+      return Hsms.find(({ State }) => State === 'ACTIVE');
+    }, 'the first HSM is active');
+
+    const { findings } = await cluster.review();
+    const ofKeys = findings.filter(({ subject }) => subject.includes(': the trial of '));
+    expect(ofKeys).toMatchObject([{ kind: 'fault' }, { kind: 'fault' }]);
+    expect(JSON.stringify(findings)).not.toContain('HSM=hsm-');
+    await cluster.repair(ofKeys.map(({ subject }) => subject));
     await cluster.expectWorking();
   });
 

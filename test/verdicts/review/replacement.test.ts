@@ -217,7 +217,10 @@ test('the findings below a replacement have no steps', async () => {
 });
 
 test('the step before an HSM is deleted reads more than ten keys', async () => {
-  const result = await reviewWith({ [`${CLUSTER}.Hsms.2.State`]: 'DEGRADED' });
+  const result = await reviewWith({
+    [`${CLUSTER}.Hsms.2.State`]: 'DEGRADED',
+    'stores.CustomKeyStores': [],
+  });
   expect(result.findings[0].remedy).toMatch(/key list --verbose --max-items \d{5}/);
 });
 

@@ -10,7 +10,8 @@ import {
 } from '../case.js';
 import { findFullerBackup, type Coverage } from '../key-coverage.js';
 import { findRegion } from '../pages.js';
-import { createHsm, deleteHsm, findEmptiestZone, makeRoom } from './hsms.js';
+import { deleteTemporaryHsm } from './deletion.js';
+import { createHsm, findEmptiestZone, makeRoom } from './hsms.js';
 import { DeadEnd, type Plan } from './plan.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../../core/text/shell-words.js';
@@ -44,7 +45,7 @@ export function takeBackup(plan: Plan, use?: (backup: Word) => void): Word {
   });
   const backup = awaitBackup(plan);
   use?.(backup);
-  deleteHsm(plan, 'Delete the temporary HSM.');
+  deleteTemporaryHsm(plan);
   return backup;
 }
 

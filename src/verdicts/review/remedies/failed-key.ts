@@ -1,14 +1,45 @@
 // Steps for a KMS key that has failed its trial. KMS's error code does not tell the causes apart.
 import { sh } from '../../../core/text/shell-words.js';
+import type { Item } from '../outputs.js';
 import type { Plan } from './plan.js';
+
+const listDegraded = ({ given }: Plan): Item<'clusters'>['Hsms'] =>
+  given.cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
+
+/** Only the daemon can see that a key's HSMs are down, so these steps are for Keyspan. */
+export function startHolders(plan: Plan): void {
+  if (!plan.begin('start HSMs')) return;
+  plan.requireSettled();
+  const degraded = listDegraded(plan);
+  plan.add(
+    'Delete no HSM, cluster or backup. Start the HSMs that are down. If one stays DEGRADED, ' +
+      'keyspan status says how else to get the material back. On AWS, you would ask its support.',
+    [
+      ...degraded.map(({ HsmId }) => sh`keyspan hsm start ${HsmId} --cluster ${plan.clusterId}`),
+      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?State!='ACTIVE'])"` }),
+    ],
+    { until: '0' },
+  );
+  const { hsmsByZone } = plan.state;
+  for (const { AvailabilityZone: zone } of degraded) {
+    hsmsByZone.set(zone, (hsmsByZone.get(zone) ?? 0) + 1);
+  }
+}
 
 export function examineFailedKey(plan: Plan, arn: string): void {
   if (!plan.begin('failed key')) return;
   plan.add(
-    "Delete no cluster or backup, because it may have the only copy of a key's material. Try " +
-      "the key again, and read KMS's message. If the key works now, collect the evidence again.",
+    "Delete no HSM, cluster or backup, because it may have the only copy of a key's material. " +
+      "Try the key again, and read KMS's message. If it works now, collect the evidence again.",
     [plan.aws(sh`kms generate-data-key-without-plaintext --key-id ${arn} --key-spec AES_256`)],
   );
+  const degraded = listDegraded(plan).map(({ HsmId }) => HsmId);
+  if (degraded.length > 0) {
+    plan.add(
+      `If it still fails, the material may be only on ${degraded.join(', ')}. Ask AWS's support ` +
+        'whether a degraded HSM can recover.',
+    );
+  }
   plan.add(
     `Otherwise run docs/compare-clusters.sh --try ${plan.clusterId} with an admin's password, ` +
       'which shows whether the cluster lacks the material. Copy its key-trials.json into the ' +

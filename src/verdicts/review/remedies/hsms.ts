@@ -1,7 +1,8 @@
-// Steps that add and delete HSMs.
+// Steps that add and replace HSMs.
 import { differs, isDead, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
 import type { Item } from '../outputs.js';
+import { deleteHsm } from './deletion.js';
 import { LIST_ALL_KEYS } from './lookups.js';
 import { DeadEnd, type Plan } from './plan.js';
 import { toIdentifier, variable } from './shell.js';
@@ -106,29 +107,14 @@ export function findEmptiestZone(plan: Plan): string {
   return listUsableZones(plan).sort((a, b) => countHsms(a) - countHsms(b))[0] ?? 'ZONE';
 }
 
-/** By default, it deletes the HSM that was created last. */
-export function deleteHsm(plan: Plan, text: string, id?: string): void {
-  const remove = sh`cloudhsmv2 delete-hsm --cluster-id ${plan.clusterId}
-    --hsm-id ${variable('HSM')}`;
-  plan.add(
-    text,
-    [
-      ...(id === undefined ? [] : [sh`HSM=${id}`]),
-      plan.aws(remove),
-      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?HsmId=='$HSM'])"` }),
-    ],
-    { until: '0', irreversible: true },
-  );
-}
-
 function checkCoverage(plan: Plan): void {
   const partial = plan.given.evidence
     .listKnown('keys')
     .find((key) => differs(key['key-info']?.['cluster-coverage']));
   const example = partial ? `, as ${partial['key-reference']} was` : '';
   plan.add(
-    `Have each crypto-user look up the cluster-coverage of their keys, with ${LIST_ALL_KEYS}. ` +
-      'Its returned_key_count must equal its total_key_count. ' +
+    'Have each crypto-user except kmsuser look up the cluster-coverage of their keys, with ' +
+      `${LIST_ALL_KEYS}. Its returned_key_count must equal its total_key_count. ` +
       `If a key is missing or inconsistent${example}, stop here and ask AWS's support.`,
   );
 }

@@ -13,7 +13,7 @@ import {
   type Backup,
   type Case,
 } from '../case.js';
-import { findSourceTime, isOlderThan, listKeyIds } from '../key-coverage.js';
+import { canHaveLostKey, findSourceTime, listKeyIds } from '../key-coverage.js';
 import { findOwnStore } from '../stores.js';
 import { findTrial, type TriedKey } from '../tried-keys.js';
 import { fetchBackup } from './backups.js';
@@ -44,16 +44,6 @@ function listLostKeys(given: Case): TriedKey[] {
   return trial?.keys.filter(({ Result }) => Result === 'missing') ?? [];
 }
 
-/** False for a key without a date, because then no backup is known to be new enough. */
-function canHave(given: Case, backup: Backup, key: TriedKey): boolean {
-  if (!isOlderThan(key, backup.CreateTimestamp)) return false;
-  const { ClusterId, SourceBackupId, CreateTimestamp: restoredMs = Infinity } = given.cluster;
-  if (findOwner(backup) !== ClusterId || SourceBackupId === undefined) return true;
-  // this cluster never got a key from between its source backup and its own creation
-  const sourceMs = findSourceTime(given, ClusterId) ?? 0;
-  return isOlderThan(key, sourceMs) || !isOlderThan(key, restoredMs);
-}
-
 interface Sources {
   readonly lost: readonly TriedKey[];
   /** the ancestors that may have an active HSM */
@@ -76,7 +66,7 @@ function listSources(given: Case): Sources {
 }
 
 const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
-  lost.some((key) => canHave(given, backup, key));
+  lost.some((key) => canHaveLostKey(given, backup, key));
 
 /**
  * Chooses the backup that can have the most lost keys. Of equals, the cluster's own comes last,
@@ -87,7 +77,10 @@ function chooseBackup(given: Case, sources: Sources): Backup | undefined {
   const ofRunning = clusters.flatMap((id) => listLastBackups(given, id)).filter(isReady);
   const own = listUsable(given, given.cluster.ClusterId);
   const [best] = [...ofRunning, ...backups, ...own]
-    .map((backup) => ({ backup, keys: sources.lost.filter((key) => canHave(given, backup, key)) }))
+    .map((backup) => ({
+      backup,
+      keys: sources.lost.filter((key) => canHaveLostKey(given, backup, key)),
+    }))
     .filter(({ keys }) => keys.length > 0)
     .sort((a, b) => b.keys.length - a.keys.length);
   return best?.backup;
@@ -105,7 +98,9 @@ function describeBackup(given: Case, sources: Sources): string {
   }
   const { BackupId, CreateTimestamp } = backup;
   const time = formatTime(CreateTimestamp);
-  const others = sources.lost.filter((key) => !isUndated(key) && !canHave(given, backup, key));
+  const others = sources.lost.filter(
+    (key) => !isUndated(key) && !canHaveLostKey(given, backup, key),
+  );
   const limit = others.length > 0 ? ` It cannot have ${listKeyIds(others)}.` : '';
   const owner = findOwner(backup);
   return `${need}. The likeliest is ${BackupId}, a backup of ${owner} from ${time}.${limit}`;

@@ -1,11 +1,11 @@
 // Steps that spread a cluster over zones.
 import { countSurvivors } from '../case.js';
-import { addHsm, createHsm, deleteHsm, listUsableZones } from './hsms.js';
+import { deleteCluster, deleteHsm } from './deletion.js';
+import { addHsm, createHsm, listUsableZones } from './hsms.js';
 import { checkClusterQuota, createCluster, NEW_CLUSTER } from './new-cluster.js';
 import { needsActiveHsm, type Plan } from './plan.js';
 import { moveToOtherSubnets } from './replacement.js';
 import { variable } from './shell.js';
-import { sh } from '../../../core/text/shell-words.js';
 
 export function addSecondZone(plan: Plan): void {
   if (listUsableZones(plan).length < 2) return moveToOtherSubnets(plan);
@@ -37,9 +37,5 @@ export function startAgain(plan: Plan): void {
   for (const { HsmId } of plan.given.cluster.Hsms) {
     deleteHsm(plan, `Delete the old cluster's ${HsmId}.`, HsmId);
   }
-  plan.add(
-    'Delete the old cluster.',
-    [plan.aws(sh`cloudhsmv2 delete-cluster --cluster-id ${plan.clusterId}`)],
-    { irreversible: true },
-  );
+  deleteCluster(plan, 'Delete the old cluster.');
 }
