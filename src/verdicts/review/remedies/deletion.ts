@@ -16,7 +16,10 @@ function* describeUnproven({ store, unproven }: StoreSafety): Iterable<string> {
   }
   const disabled = unproven.filter(isDisabled).map(({ KeyArn }) => lastPart(KeyArn));
   if (disabled.length > 0) {
-    yield `A disabled key cannot be tried, so enable these for the review: ${disabled.join(', ')}.`;
+    yield (
+      'A disabled key cannot be tried. Enable these until you have collected the evidence ' +
+      `again: ${disabled.join(', ')}.`
+    );
   }
   const undated = unproven.filter(({ Result }) => Result === 'working');
   if (undated.length > 0) {
@@ -72,7 +75,10 @@ function keep(plan: Plan, target: string, stores: readonly StoreSafety[] | undef
 function describeSafety({ store, givenUp }: StoreSafety): string {
   const tried = ` The KMS keys of ${store.CustomKeyStoreId} worked in this review's trial.`;
   if (givenUp.length === 0) return tried;
-  return `${tried} Those that are pending deletion count as given up: ${listKeyIds(givenUp)}.`;
+  return (
+    `${tried} Those that are pending deletion count as given up: ${listKeyIds(givenUp)}. If the ` +
+    'HSM stays and its StateMessage speaks of keys, stop, and review again once they are deleted.'
+  );
 }
 
 interface Deletion extends Pick<StepOptions, 'until'> {

@@ -33,16 +33,16 @@ export function examineFailedKey(plan: Plan, arn: string): void {
       "Try the key again, and read KMS's message. If it works now, collect the evidence again.",
     [plan.aws(sh`kms generate-data-key-without-plaintext --key-id ${arn} --key-spec AES_256`)],
   );
-  const degraded = listDegraded(plan).map(({ HsmId }) => HsmId);
-  if (degraded.length > 0) {
-    plan.add(
-      `If it still fails, the material may be only on ${degraded.join(', ')}. Ask AWS's support ` +
-        'whether a degraded HSM can recover.',
-    );
-  }
   plan.add(
     `Otherwise run docs/compare-clusters.sh --try ${plan.clusterId} with an admin's password, ` +
       'which shows whether the cluster lacks the material. Copy its key-trials.json into the ' +
       'evidence, and review again for the steps that bring the material back.',
   );
+  const degraded = listDegraded(plan).map(({ HsmId }) => HsmId);
+  if (degraded.length > 0) {
+    plan.add(
+      `The material may also be on ${degraded.join(', ')}. Ask AWS's support ` +
+        'whether a degraded HSM can recover.',
+    );
+  }
 }
