@@ -294,7 +294,9 @@ export class Membership {
     await this.#withoutCreates(member, async () => {
       const staying = members().filter((one) => one !== member && !together.includes(one));
       const sound = await this.#repairTokens(staying);
-      await this.#proveAllHeld(staying, sound);
+      // an HSM that is out of service takes no working copy with it, so only active ones count
+      const counted = member.channel ? staying : staying.filter(({ channel }) => channel);
+      await this.#proveAllHeld(counted, sound);
       await tokens.requireUsersOn(sound, member);
       users.requirePoliciesOn(sound, member);
       await step?.('leave.proved');

@@ -7,11 +7,21 @@ type Hsms = readonly { readonly id: string; readonly state: string }[];
 export const KEY_COPIES = 2;
 
 /**
- * How many of the HSMs that stay must prove that they hold each key. An offline HSM may lack new
- * keys, so it does not lower the requirement.
+ * How many of the HSMs that stay must prove that they hold each key.
+ * @param staying includes those that are out of service, unless the HSM that leaves is out of
+ * service too
  */
 export const countNeededCopies = (staying: number, availability = KEY_COPIES): number =>
-  Math.min(availability, staying);
+  Math.max(1, Math.min(availability, staying));
+
+export const isServing = ({ state }: Hsms[number]): boolean =>
+  state === 'ACTIVE' || state === 'DEGRADED';
+
+/** How many of the other HSMs must be in service for this one to leave. */
+export function countNeededHsms(hsms: Hsms, leaving: string): number {
+  const isLeavingService = hsms.some((hsm) => hsm.id === leaving && isServing(hsm));
+  return isLeavingService ? countNeededCopies(hsms.length - 1) : 1;
+}
 
 /**
  * Only HSMs that the operator has taken down count as missing, because any other may come back.
@@ -26,7 +36,7 @@ function formatRevivals(hsms: Hsms, needed: number): string {
 /** Says why an HSM cannot leave the others, if their states show that. */
 export function findRemovalObstacle(hsms: Hsms, leaving: string): string | undefined {
   const staying = hsms.filter(({ id }) => id !== leaving);
-  const needed = countNeededCopies(staying.length);
+  const needed = countNeededHsms(hsms, leaving);
   const revivals = formatRevivals(staying, needed);
   if (revivals === '') return undefined;
   return `The keys must stay on ${needed} of the other HSMs in service. First run: ${revivals}`;
@@ -43,9 +53,7 @@ export function findDeletionObstacle(cluster: {
 }): string | undefined {
   const { id, state, hsms } = cluster;
   if (hsms.length === 0 || state?.includes('INITIALIZE')) return undefined;
-  const needed = Math.max(1, countNeededCopies(hsms.length - 1));
-  const revivals = formatRevivals(hsms, needed);
+  const revivals = formatRevivals(hsms, 1);
   if (revivals === '') return undefined;
-  const need = needed === 1 ? 'an active HSM' : `${needed} active HSMs, to remove the others and`;
-  return `${id} needs ${need} for its final backup. First run: ${revivals}`;
+  return `${id} needs an active HSM for its final backup. First run: ${revivals}`;
 }

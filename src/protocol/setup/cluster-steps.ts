@@ -1,6 +1,6 @@
 // Sequences of CloudHSM calls that the command line shares with the console's pages.
 import type { CloudHsmCluster, CloudHsmHsm } from '../aws/cloudhsm.js';
-import { findDeletionObstacle } from '../cloudhsm/removal-rules.js';
+import { findDeletionObstacle, isServing } from '../cloudhsm/removal-rules.js';
 import type { BackupStatus } from '../keyspan/backup-actions.js';
 import type { HsmStatus } from '../keyspan/operator.js';
 
@@ -80,7 +80,10 @@ export async function deleteWithHsms(steps: ClusterSteps, id: string): Promise<v
   const obstacle = findDeletionObstacle({ id, state: State, hsms });
   if (obstacle) throw steps.refusal(obstacle);
   // the last HSM makes the final backup, so it must be one that is in service
-  const rank = (hsm: CloudHsmHsm): number => Number(hsm.State === 'ACTIVE');
+  const serving = new Set<string | undefined>(hsms.filter(isServing).map((hsm) => hsm.id));
+  // the API also calls some HSMs DEGRADED that serve, and those cannot leave before the dead ones
+  const rank = (hsm: CloudHsmHsm): number =>
+    hsm.State === 'ACTIVE' ? 2 : Number(serving.has(hsm.HsmId));
   for (const hsm of Hsms.toSorted((a, b) => rank(a) - rank(b))) await deleteHsm(steps, id, hsm);
   if (State !== 'DELETE_IN_PROGRESS') await steps.cloudHsm('DeleteCluster', { ClusterId: id });
   await steps.waitFor(`${id} to be deleted`, async () => !(await steps.describeCluster(id)));

@@ -109,6 +109,13 @@ test.each<[string, () => unknown]>([
       loseKey(second, third);
     },
   ],
+  [
+    'it is down and one of two active HSMs lacks a key',
+    () => {
+      takeDown(leaving);
+      loseKey(third);
+    },
+  ],
   ['the others lack a user', () => (failing = 'users')],
   ['the others lack a policy', () => (failing = 'policies')],
   ['the store is an old copy', () => (failing = 'age')],
@@ -116,6 +123,29 @@ test.each<[string, () => unknown]>([
   arrange();
   await expect(membership.remove(leaving.id)).rejects.toThrow(refused('KeyspanRefused'));
   expect([hsms.length, erased, leaving.isLeaving]).toEqual([3, [], false]);
+});
+
+describe('while the third is down too, an HSM that is down', () => {
+  beforeEach(() => takeDown(leaving, third));
+
+  test('leaves if the active one has everything', async () => {
+    await membership.remove(leaving.id);
+    expect([hsms, erased]).toEqual([[second, third], [leaving.id]]);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['it has the only copy of a key', () => loseKey(second, third)],
+    ['only the third may have a key', () => loseKey(leaving, second)],
+    ["the active one's token is damaged", () => (second.isSound = false)],
+    ['the second is still catching up', () => (second.channel = undefined)],
+    ['the active one lacks a user', () => (failing = 'users')],
+    ['the active one lacks a policy', () => (failing = 'policies')],
+    ['the store is an old copy', () => (failing = 'age')],
+  ])('stays if %s', async (_, arrange) => {
+    arrange();
+    await expect(membership.remove(leaving.id)).rejects.toThrow(refused('KeyspanRefused'));
+    expect([hsms.length, erased, leaving.isLeaving]).toEqual([3, [], false]);
+  });
 });
 
 test('an HSM that is removed together with another needs no keys', async () => {

@@ -16,6 +16,7 @@ test.each([
   ['the only one has all keys', [hsm('ab')], 2, ''],
   ['the only one lacks a key', [hsm('a')], 2, 'b'],
   ['one of two is offline', [hsm('ab'), hsm()], 2, 'ab'],
+  ['none counts', [], 2, 'ab'],
   ['one copy is enough', [hsm('a'), hsm()], 1, 'b'],
   ['both copies are on one machine', [hsm('ab', 'x'), hsm('ab', 'x'), hsm('a', 'y')], 2, 'b'],
 ])(

@@ -196,14 +196,14 @@ test('a cluster without HSMs in service cannot be deleted, and its backup ages',
   expect(said).toMatch(new RegExp(`past their retention.*\\n  backup-\\w+ \\(${id}, \\d{4}-`));
 });
 
-test('an HSM cannot be removed until enough others are in service', async () => {
+test('an active HSM cannot be removed until enough others are in service', async () => {
   const { tab, scene } = suite;
   const [, other, leaving] = await suite.listHsms();
-  await suite.run(`keyspan hsm kill ${other}; keyspan hsm kill ${leaving}`);
+  await suite.run(`keyspan hsm kill ${other}`);
   await expect(scene.run(`keyspan hsm remove ${leaving}`)).rejects.toThrow('too few copies');
   await tab.go('cluster');
   const remove = tab.button(`Remove ${leaving}`);
-  await tab.button(`Start ${leaving}`).waitFor();
+  await tab.button(`Start ${other}`).waitFor();
   const [, advice] = (await remove.getAttribute('aria-description'))?.split('First run: ') ?? [];
   expect(advice).toBe(`keyspan hsm start ${other}`);
   await suite.run(`${advice}`);

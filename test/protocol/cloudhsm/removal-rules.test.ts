@@ -17,8 +17,9 @@ type Hsms = ReturnType<typeof toHsms>;
 const CLUSTERS = [2, 3, 4].flatMap(combine).map(toHsms);
 
 /** Asks the daemon's own proof, if every active HSM has the key. */
-function mayStayAlone(staying: Hsms): boolean {
-  const held = staying.map(({ state }) => ({
+function mayFirstLeave([leaving, ...staying]: Hsms): boolean {
+  const counted = staying.filter(({ state }) => leaving?.state === 'ACTIVE' || state === 'ACTIVE');
+  const held = counted.map(({ state }) => ({
     machine: undefined,
     held: state === 'ACTIVE' ? new Set([KEY]) : undefined,
   }));
@@ -28,7 +29,7 @@ function mayStayAlone(staying: Hsms): boolean {
 test('an HSM has an obstacle if and only if the daemon would keep it', () => {
   for (const hsms of CLUSTERS) {
     const isFree = findRemovalObstacle(hsms, 'h0') === undefined;
-    expect(isFree, JSON.stringify(hsms)).toBe(mayStayAlone(hsms.slice(1)));
+    expect(isFree, JSON.stringify(hsms)).toBe(mayFirstLeave(hsms));
   }
 });
 
@@ -37,7 +38,7 @@ test('a cluster has an obstacle if and only if one of its HSMs would stay', () =
     const rank = ({ state }: Hsms[number]): number => Number(state === 'ACTIVE');
     const order = hsms.toSorted((a, b) => rank(a) - rank(b));
     const canBackUp = order.at(-1)?.state === 'ACTIVE';
-    const canLeave = order.slice(1).every((_, at) => mayStayAlone(order.slice(at + 1)));
+    const canLeave = order.slice(1).every((_, at) => mayFirstLeave(order.slice(at)));
     const isFree = findDeletionObstacle({ id: 'c', state: 'ACTIVE', hsms }) === undefined;
     expect(isFree, JSON.stringify(hsms)).toBe(canBackUp && canLeave);
   }
@@ -51,6 +52,12 @@ test("an obstacle's commands remove it", () => {
     expect(ofCluster(follow(hsms, ofCluster(hsms)))).toBeUndefined();
     const revived = follow(hsms, findRemovalObstacle(hsms, 'h0'));
     expect(findRemovalObstacle(revived, 'h0')).toBeUndefined();
+  }
+});
+
+test('the only HSM has no obstacle, because it leaves on a backup', () => {
+  for (const hsms of combine(1).map(toHsms)) {
+    expect(findRemovalObstacle(hsms, 'h0')).toBeUndefined();
   }
 });
 

@@ -5,7 +5,7 @@ import { plural } from '../state/format.js';
 import { link } from '../state/route.js';
 import { changeHsm, deleteCluster, removeLastHsm } from './cluster-actions.js';
 import {
-  countNeededCopies,
+  countNeededHsms,
   findDeletionObstacle,
   findRemovalObstacle,
 } from '../../../protocol/cloudhsm/removal-rules.js';
@@ -26,7 +26,7 @@ export function RemoveHsm({ id, cluster }: { id: string; cluster: LiveCluster })
         findRemovalObstacle(cluster.hsms, id) ||
         (isLast && cluster.isForKms && "The cluster's last HSM holds the keys of KMS.")
       }
-      confirm={[`Remove ${id}?`, describeRemoval(cluster)]}
+      confirm={[`Remove ${id}?`, describeRemoval(cluster, id)]}
     >
       Remove
     </ActionButton>
@@ -39,11 +39,11 @@ const warnOfOldBackup = ({ hsms }: LiveCluster): string | false =>
   'No HSM is in service to take a last backup, so this is refused unless an earlier one holds ' +
     'every key. A cluster that you restore from that lacks all later changes to users.';
 
-function describeRemoval(cluster: LiveCluster): string {
+function describeRemoval(cluster: LiveCluster, id: string): string {
   const { hsms, state } = cluster;
   if (hsms.length > 1) {
-    const needed = countNeededCopies(hsms.length - 1);
-    const others = needed === 1 ? 'the other HSM is' : `${needed} of the others are`;
+    const needed = countNeededHsms(hsms, id);
+    const others = needed === 1 ? 'another HSM is' : `${needed} of the others are`;
     return `The HSM and its token are removed if ${others} in service, with every key and user.`;
   }
   if (state !== 'ACTIVE') {
