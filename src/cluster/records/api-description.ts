@@ -99,14 +99,19 @@ export function describeHsm(
   };
 }
 
+const WITHDRAWN_DELETION =
+  'Keyspan withdrew the deletion of this HSM to save keys and users. ' +
+  'AWS may delete such an HSM, and lose them.';
+
 function getHsmStateMessage(member: MemberView, state: CloudHsmHsm['State']): string | undefined {
   const { removalRefusal: why } = member.record;
-  if (state === 'DEGRADED')
-    return member.hasFailedCreation ? FAILED_CREATION : `The HSM is ${member.state}.`;
-  if (state === 'ACTIVE') return why ? `The HSM was not deleted. ${why}` : 'HSM created.';
-  return state === 'DELETE_IN_PROGRESS' && why
-    ? `The HSM cannot be deleted yet. ${why}`
-    : undefined;
+  if (state === 'DELETE_IN_PROGRESS') {
+    return why ? `The HSM cannot be deleted yet. ${why}` : undefined;
+  }
+  const withdrawal = why ? `${WITHDRAWN_DELETION} ${why}` : undefined;
+  if (state !== 'DEGRADED') return withdrawal ?? (state === 'ACTIVE' ? 'HSM created.' : undefined);
+  const cause = member.hasFailedCreation ? FAILED_CREATION : `The HSM is ${member.state}.`;
+  return withdrawal ? `${cause} ${withdrawal}` : cause;
 }
 
 /**

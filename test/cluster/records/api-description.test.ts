@@ -111,4 +111,16 @@ describe('an HSM is', () => {
     );
     expect(Hsms?.[0]?.StateMessage).toBe('The HSM is HUNG.');
   });
+
+  test.each<[Partial<MemberView>, RegExp]>([
+    [{}, /^Keyspan withdrew/],
+    [{ state: 'KILLED' }, /^The HSM is KILLED\. Keyspan withdrew/],
+    [{ hasFailedCreation: true }, /.\. Keyspan withdrew/],
+    [{ state: 'CATCHING_UP', isNew: true }, /^Keyspan withdrew/],
+  ])('whose deletion was withdrawn says so, and that AWS may not: %j', (changes, start) => {
+    const members = [member(changes, { removalRefusal: 'Too few copies.' })];
+    const message = describeCluster({ record: RECORD, members }, [], NOW).Hsms?.[0]?.StateMessage;
+    expect(message).toMatch(start);
+    expect(message).toMatch(/AWS may delete .* Too few copies\.$/);
+  });
 });
