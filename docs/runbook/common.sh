@@ -43,9 +43,28 @@ await() {
     sleep "$POLL"
   done
 }
+# describe_hsm ID: prints its state, and any message, on one line. It prints nothing if the HSM is not listed.
+describe_hsm() {
+  query "Clusters[].Hsms[] | [?HsmId=='$1'].[State, StateMessage || '']" cloudhsmv2 describe-clusters --filters clusterIds="$CLUSTER"
+}
+# delete_hsm ID: waits until the HSM is gone, and stops if it returns to another state.
+# AWS may still show the earlier state at first, so only a state that follows DELETE_IN_PROGRESS means that the HSM stays.
 delete_hsm() {
+  local answer state message has_begun=''
+  local deadline=$((SECONDS + WAIT_TIMEOUT))
   query HsmId cloudhsmv2 delete-hsm --cluster-id "$CLUSTER" --hsm-id "$1"
-  await "the deletion of $1" 0 cluster "length(Hsms[?HsmId=='$1'])"
+  while true; do
+    answer=$(runbook_retry describe_hsm "$1") || fail "Stopped waiting for the deletion of $1, because the request failed."
+    read -r state message <<< "$answer"
+    case $state in
+      '') return 0 ;;
+      DELETE_IN_PROGRESS | DELETED) has_begun=yes ;;
+      *) [[ -z $has_begun ]] || fail "$1 was not deleted, and is $state.${message:+ $message}" ;;
+    esac
+    ((SECONDS < deadline)) ||
+      fail "Gave up waiting for the deletion of $1 after $WAIT_TIMEOUT seconds. Expected no HSM, but got $state.${message:+ $message}"
+    sleep "$POLL"
+  done
 }
 as() { CLOUDHSM_ROLE=$1 CLOUDHSM_PIN=$2:$(password "$2") "${@:3}"; }
 # newest_backup EXPRESSION FILTER: prints None if there is no backup. With [Backups][], empty pages and the CLI's NextToken print nothing.

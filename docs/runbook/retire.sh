@@ -32,7 +32,8 @@ delete_cluster() {
     remember "retiring-$CLUSTER" "$NEW_CLUSTER"
   fi
   step "deleting $CLUSTER"
-  for id in $(field '.Hsms[].HsmId'); do
+  # Dead HSMs go first, so that an active one has the keys until the end, and takes the last backup.
+  for id in $(field '.Hsms | sort_by(.State == "ACTIVE") | .[].HsmId'); do
     echo "Deleting $id."
     delete_hsm "$id" > /dev/null
   done

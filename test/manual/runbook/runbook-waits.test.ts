@@ -20,7 +20,7 @@ const awsAnswers = (answer: string): string => `aws() {
 
 test.each([
   ['add_hsm a', 'CREATE_IN_PROGRESS', 'hsm-1'],
-  ['delete_hsm hsm-1', '1', 'the deletion of hsm-1'],
+  ['delete_hsm hsm-1', 'DELETE_IN_PROGRESS', 'the deletion of hsm-1'],
   ['await_backup_after backup-1', 'False', 'a new backup of cluster-1'],
   ['copy_backup backup-1', 'None', 'the copy of backup-1'],
 ])('%s gives up at the deadline', async (command, answer, subject) => {
@@ -36,6 +36,26 @@ test.each([
   await expect(runFunctions(`${awsAnswers(state)}\n${command}`)).rejects.toThrow(
     `Stopped waiting for ${subject}, because it is ${state}.`,
   );
+});
+
+/** Each description of the HSM is the next of these lines. After them, the HSM is gone. */
+const describing = (...lines: string[]): string => `printf '${lines.join('\\n')}\\n' > answers
+  aws() { if [ "$2" = describe-clusters ]; then head -n 1 answers && sed -i 1d answers; fi; }
+  delete_hsm hsm-1; echo "done, with $(wc -l < answers) answers left"`;
+const DELETING = 'DELETE_IN_PROGRESS';
+
+test.each(['ACTIVE', 'DEGRADED'])('a deletion stops if the HSM is %s again', async (state) => {
+  await expect(runFunctions(describing(DELETING, `${state}\\tAny words.`))).rejects.toThrow(
+    `hsm-1 was not deleted, and is ${state}. Any words.`,
+  );
+});
+
+test.each([
+  ['still shows its earlier state', ['DEGRADED', 'ACTIVE\\tHSM created.', DELETING]],
+  ['has a message while it is being deleted', ['DELETE_IN_PROGRESS\\tAny words.', DELETING]],
+  ['is listed as deleted', [DELETING, 'DELETED']],
+])('a deletion waits for an HSM that %s', async (_, lines) => {
+  expect(await runFunctions(describing(...lines))).toContain('done, with 0 answers left');
 });
 
 test('a wait stops at once when its request fails', async () => {

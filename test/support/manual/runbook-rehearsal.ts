@@ -18,6 +18,7 @@ import { withoutNpm } from './manual-examples.js';
 
 /** needs quotes in a session of cloudhsm-cli */
 export const ADMIN_PASSWORD = `-it's "a" $ecret\\&`;
+const LOGIN = '--admin-password-file PASSWORD';
 
 /**
  * Runs before the script sends a request.
@@ -80,9 +81,8 @@ export class RunbookRehearsal {
 
   /** Creates a key store with `alias/orders`, and restores its cluster. */
   async prepareMove(restoreOptions = '') {
-    const login = '--admin-password-file PASSWORD';
-    const old = await this.run(`cluster create --initialize ${login}`);
-    const store = await this.run(`key-store create shop --cluster ${old} ${login}`);
+    const old = await this.run(`cluster create --initialize ${LOGIN}`);
+    const store = await this.run(`key-store create shop --cluster ${old} ${LOGIN}`);
     await this.run('key create --key-store shop --alias orders');
     const backup = await this.run(`backup create --cluster ${old}`);
     const restored = await this.run(
@@ -90,6 +90,21 @@ export class RunbookRehearsal {
     );
     Object.assign(this.env, { CLUSTER: old, NEW_CLUSTER: restored, STORE: store });
     return { old, restored };
+  }
+
+  /** Moves the key store away from a cluster of three HSMs. */
+  async prepareRetirement() {
+    const { old, restored } = await this.prepareMove();
+    await this.run(`hsm add --cluster ${old}`);
+    await this.run(`key-store connect shop --cluster ${restored} --reset-password ${LOGIN}`);
+    return { old, restored, hsms: await this.listHsms(old) };
+  }
+
+  /** Lists the ids of a cluster's HSMs, in the order of AWS's API. */
+  async listHsms(cluster: string): Promise<string[]> {
+    const ids = await this.shell(`aws cloudhsmv2 describe-clusters --filters clusterIds=${cluster} \
+      --query 'Clusters[].Hsms[].[HsmId]' --output text`);
+    return ids.split('\n');
   }
 
   /** Expects the store's key to work, and returns the store's cluster. */
