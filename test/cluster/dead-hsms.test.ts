@@ -1,5 +1,5 @@
 // Removing the dead HSMs of a cluster of three, of which only one is in service.
-import { expect, test } from 'vitest';
+import { assert, expect, test } from 'vitest';
 import { USERS } from '../../src/cluster/records/new-cluster.js';
 import { createUser } from '../../src/cluster/users/user-changes.js';
 import { ClusterFixture } from '../support/cluster/cluster-fixture.js';
@@ -13,7 +13,7 @@ test('a dead HSM leaves only once the survivor has every key and user', async ()
   const { cluster, secrets } = fixture;
   const { membership } = cluster;
   const [first, survivor, last] = cluster.members;
-  if (!first || !survivor || !last) expect.unreachable();
+  assert(first && survivor && last);
   const admin = await cluster.login(
     USERS.admin,
     await secrets.getPassword(cluster.id, USERS.admin),
