@@ -23,6 +23,8 @@ export interface DaemonConfig extends Omit<Settings, 'accessKeyId' | 'secretAcce
   readonly home: Home;
   /** whether this is the first start of a copy of a running home */
   readonly isCopy?: boolean;
+  /** whether the starter applies the seed, once the surrounding command's seed is in place */
+  readonly postponesSeed?: boolean;
   /** for a trial start, which cannot open the store: what the running daemon has there */
   readonly stored?: {
     readonly eniMode: string | undefined;
@@ -90,6 +92,7 @@ export async function readConfig(argv: readonly string[]): Promise<DaemonConfig>
     ...chooseCheckDefaults(settings, sources, values),
     home,
     isCopy: isFreshCopy(home),
+    postponesSeed: 'postpone-seed' in values,
     stored: {
       eniMode: values['has-mode'] as string | undefined,
       hasOwnKey: 'has-own-key' in values,
@@ -147,7 +150,14 @@ function parseArguments(argv: readonly string[]): Record<string, unknown> {
   for (const long of ['home', 'settings', 'ready-fd', 'lifeline-fd', 'closing-fd', 'has-mode']) {
     options[long] = { type: 'string' };
   }
-  for (const long of ['detached', 'check', 'backup-on-stdin', 'has-own-key', WAITS_BY_DEFAULT]) {
+  for (const long of [
+    'detached',
+    'check',
+    'backup-on-stdin',
+    'has-own-key',
+    'postpone-seed',
+    WAITS_BY_DEFAULT,
+  ]) {
     options[long] = { type: 'boolean' };
   }
   for (const { long, type, negatedHelp } of FLAGS) {

@@ -144,7 +144,8 @@ export async function startDaemon(
   const recoveryChanges: string[] = [];
   try {
     if ('error' in parts) throw parts.error;
-    const { key, store, local, seed, applied } = parts;
+    const { key, store, local, applied } = parts;
+    const seed = config.postponesSeed ? undefined : parts.seed;
     await checkStore(store, config);
     setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
@@ -182,7 +183,8 @@ export async function startDaemon(
     };
     const services = store.isShared ? undefined : await startServices(context, seed);
     const { status, seedWarning } =
-      services ?? (await (await import('./machines/startup.js')).startMachine(context, parts));
+      services ??
+      (await (await import('./machines/startup.js')).startMachine(context, { ...parts, seed }));
     await rememberStart(config, status);
     state = 'READY';
     seeding.abort();

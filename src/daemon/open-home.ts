@@ -77,11 +77,11 @@ export const loadKey = ({ home, ephemeral }: DaemonConfig): Promise<Installation
 
 /** Reads the seed. The parser is loaded lazily, because seeds are rare. */
 async function loadSeed(path: string, { arnAccount, standIn }: DaemonConfig): Promise<Seed> {
-  const { readSeed, readSeedLeniently } = await import('../operator/seeds/seed-file.js');
+  const { readSeed, readSeedLeniently, withArnAccount } =
+    await import('../operator/seeds/seed-file.js');
   const seed = await (standIn === 'local-kms' ? readSeedLeniently(path) : readSeed(path));
-  if (arnAccount === undefined) return seed;
-  if (!seed.isOfLocalKms) throw invalidAccount(arnAccount);
-  return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };
+  if (arnAccount !== undefined && !seed.isOfLocalKms) throw invalidAccount(arnAccount);
+  return withArnAccount(seed, arnAccount);
 }
 
 /** A seed's tokens select the `softhsm` profile, unless the user chose another one. */

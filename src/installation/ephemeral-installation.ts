@@ -30,8 +30,7 @@ import {
   createTemporaryFolder,
   findAbandonedFolders,
 } from '../home/temporary-folder.js';
-import type { RunningInstallation } from './joining.js';
-import { callLongRunning } from './operator-client.js';
+import { addPostponedSeed, POSTPONE_SEED, type RunningInstallation } from './joining.js';
 import { answersForSoftHsm, findGivenLibrary } from '../native-files/redirect-variables.js';
 import { writeSettings, type ProjectOptions } from './project-settings.js';
 import { checkRequirements } from './requirements.js';
@@ -139,6 +138,7 @@ export class EphemeralInstallation implements AsyncDisposable {
       args: [
         ...(file ? ['--settings', file.path] : []),
         ...(waitsByDefault ? ['--waits-by-default'] : []),
+        ...(inheritance ? [POSTPONE_SEED] : []),
       ],
     };
     const { child, ready, lifeline } = startDaemon(this.home, options, settings);
@@ -146,9 +146,11 @@ export class EphemeralInstallation implements AsyncDisposable {
     this.#lifeline = lifeline;
     const status = await startWithin(seed?.during(ready) ?? ready, startTimeoutMs(options));
     if (status.settings?.['cloudhsm'] === true) this.#clientPrefix = createClientFolder();
-    await inheritance?.afterStart({ home: this.home, status }, given.hsms);
-    // the last seed decides the keys' policies, and the token that the variables describe
-    if (inheritance && seed) await callLongRunning(this.home, 'Seed', { path: seed.path });
+    if (inheritance) {
+      await inheritance.afterStart({ home: this.home, status }, given.hsms);
+      const adding = addPostponedSeed({ home: this.home, status });
+      await (seed?.during(adding) ?? adding);
+    }
     await createTokens(tokens, this.home);
     warnOnce(warnOfFipsMode(status));
     this.#isRedirecting = answersForSoftHsm(status);

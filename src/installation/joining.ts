@@ -2,7 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { KeyspanError } from '../core/errors.js';
 import type { Home } from '../core/home-paths.js';
-import type { InstallationStatus } from '../protocol/keyspan/operator.js';
+import type { InstallationStatus, SeedResult } from '../protocol/keyspan/operator.js';
+import type { SeedMode } from '../protocol/seed-rule.js';
+import { warnOnce } from '../terminal/warn-once.js';
 import { nameFlag } from '../settings/flags.js';
 import { readVariables } from './client-variables.js';
 import type { DaemonFile } from './daemon-file.js';
@@ -30,12 +32,14 @@ export const listUnmetFlags = ({ settings }: InstallationStatus, options: StartO
 
 /**
  * Applies the two options that a running installation can still honour.
+ * @returns what the seed has to tell, if there is one
  * @throws KeyspanError KeyspanUsage if it cannot have tokens, or the error of the seed
  */
 export async function addSeedAndTokens(
   { home, status }: RunningInstallation,
   options: Pick<StartOptions, 'token'> & { readonly seed?: string | undefined },
-): Promise<void> {
+  mode: SeedMode = 'layer',
+): Promise<SeedResult | undefined> {
   const tokens = parseTokens(options);
   if (tokens.length > 0 && !status.tokens) {
     const message =
@@ -43,8 +47,20 @@ export async function addSeedAndTokens(
       'keyspan command.';
     throw new KeyspanError('KeyspanUsage', message);
   }
-  if (options.seed !== undefined) await callLongRunning(home, 'Seed', { path: options.seed });
+  const path = options.seed;
+  const result =
+    path === undefined ? undefined : await callLongRunning(home, 'Seed', { path, mode });
   await createTokens(tokens, home);
+  return result;
+}
+
+/** With this, a daemon reads its seed, and leaves it to `addPostponedSeed`. */
+export const POSTPONE_SEED = '--postpone-seed';
+
+/** Puts an inner installation's own seed on top of the surrounding command's. */
+export async function addPostponedSeed(inner: RunningInstallation): Promise<void> {
+  const seed = inner.status.settings?.['seed'] as string | undefined;
+  warnOnce((await addSeedAndTokens(inner, { seed }))?.warning);
 }
 
 /** The start of the names of the snapshots that joined runs have taken. */
@@ -72,7 +88,7 @@ export class JoinedInstallation implements AsyncDisposable {
     const taken = await callLongRunning(this.home, 'SnapshotTake', { name }).catch(() => undefined);
     this.#snapshot = taken?.id;
     const adding = addSeedAndTokens(this.#outer, { ...options, seed: seed?.path ?? options.seed });
-    await (seed?.during(adding) ?? adding);
+    warnOnce((await (seed?.during(adding) ?? adding))?.warning);
     this.hasTokens = options.token !== undefined;
   }
 

@@ -47,7 +47,17 @@ export interface SeedReport {
   readonly kept?: readonly string[];
   /** changed in the file, but the key is pending deletion */
   readonly postponed?: readonly string[];
+  /** the policies that it has replaced or removed, such as `the trust policy of role/app` */
+  readonly replacedPolicies?: readonly string[];
 }
+
+/**
+ * What a seed is to its installation, if it is not the home's own.
+ * - `layer`: it comes on top of other seeds, and leaves alone what it omits
+ * - `outer`: that of a surrounding command, which the installation may have already
+ */
+export const SEED_MODES = ['layer', 'outer'] as const;
+export type SeedMode = (typeof SEED_MODES)[number];
 
 /** A default that the file writes out. A home agrees with it as it does with an absent value. */
 export const DEFAULT = '\0';
@@ -73,7 +83,13 @@ export interface Comparison {
   readonly wanted: SeedValues;
   readonly current: SeedValues;
   readonly unrecorded: UnrecordedChoice | undefined;
+  /** present for a layer: the collections that it writes out. It withdraws only from these */
+  readonly layerLists?: readonly string[] | undefined;
 }
+
+/** Whether a layer is silent about a value, which then stays as it is, in the memory too. */
+const isOmitted = ({ wanted, layerLists }: Comparison, name: string): boolean =>
+  layerLists !== undefined && !wanted.has(name) && !layerLists.includes(splitName(name).field);
 
 export interface Following {
   /** the withdrawals come first */
@@ -82,11 +98,13 @@ export interface Following {
 }
 
 /** Applies the rule to each value of an entry. */
-export function followSeed({ memory, wanted, current, unrecorded }: Comparison): Following {
+export function followSeed(comparison: Comparison): Following {
+  const { memory, wanted, current, unrecorded } = comparison;
   const given = new Map(memory.given);
   const changes: SeedChange[] = [];
   const undecided: string[] = [];
   for (const name of new Set([...wanted.keys(), ...given.keys(), ...memory.undecided])) {
+    if (isOmitted(comparison, name)) continue;
     const values = { last: given.get(name), wanted: wanted.get(name), current: current.get(name) };
     const isOpen = memory.undecided.includes(name) && !agree(values.wanted, values.current);
     const isOverwritten = isOpen && unrecorded === 'overwrite';
@@ -96,6 +114,13 @@ export function followSeed({ memory, wanted, current, unrecorded }: Comparison):
   }
   const { withdraw = [], set = [] } = Object.groupBy(changes, ({ step }) => step);
   return { changes: [...withdraw, ...set], undecided };
+}
+
+/** Whether the changes take away a policy that an earlier seed gave, and that the home still has. */
+export function replacesPolicy({ memory, current }: Comparison, { changes }: Following): boolean {
+  const last = new Map(memory.given).get('policy');
+  const isInEffect = last !== undefined && agree(last, current.get('policy'));
+  return isInEffect && changes.some(({ name }) => name === 'policy');
 }
 
 export function splitName(name: string): Pick<SeedChange, 'field' | 'element'> {
@@ -108,16 +133,18 @@ export function splitName(name: string): Pick<SeedChange, 'field' | 'element'> {
  * @param deferred the changes that are left for a later commit
  */
 export function rememberFollowed(
-  { memory, wanted }: Pick<Comparison, 'memory' | 'wanted'>,
+  comparison: Comparison,
   { undecided }: Pick<Following, 'undecided'>,
   deferred: readonly SeedChange[] = [],
 ): SeedMemory {
-  const isDeferred = (name: string): boolean => deferred.some((change) => change.name === name);
+  const { memory, wanted } = comparison;
+  const stays = (name: string): boolean =>
+    isOmitted(comparison, name) || deferred.some((change) => change.name === name);
   const given = [
-    ...[...wanted].filter(([name]) => !isDeferred(name)),
-    ...memory.given.filter(([name]) => isDeferred(name)),
+    ...[...wanted].filter(([name]) => !stays(name)),
+    ...memory.given.filter(([name]) => stays(name)),
   ];
-  return toMemory(given, [...undecided, ...memory.undecided.filter(isDeferred)]);
+  return toMemory(given, [...undecided, ...memory.undecided.filter(stays)]);
 }
 
 /** The first memory of an entry that exists already. Nobody can tell who caused a difference. */

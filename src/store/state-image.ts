@@ -20,6 +20,7 @@ export const RESTORED_PREFIXES = [
   KEYSPACE.xksTenants,
   KEYSPACE.s3,
   KEYSPACE.seededTokens,
+  KEYSPACE.seededEntries,
   KEYSPACE.allLogGroups,
   'kms/key/',
   'kms/material/',

@@ -23,7 +23,11 @@ import { KeyspanError } from '../core/errors.js';
 import { isHsmId, newSecretAccessKey, newTestAccountKeyId } from '../core/ids.js';
 import type { Home } from '../core/home-paths.js';
 import { writeCopy } from '../core/text/copied-file.js';
-import type { InstallationStatus, OperatorResults } from '../protocol/keyspan/operator.js';
+import type {
+  InstallationStatus,
+  SeedResult,
+  OperatorResults,
+} from '../protocol/keyspan/operator.js';
 import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';
 import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
@@ -324,7 +328,8 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Applies a seed. It creates what is missing, and the entries that it lists follow its changes.
+   * Applies a seed on top of the earlier ones. It creates what is missing, and existing entries
+   * keep the fields that it omits.
    * @param seed the path of a seed file (docs/guides/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
@@ -387,9 +392,15 @@ export class Keyspan implements AsyncDisposable {
   }
 
   async #applySeed(path: string): Promise<void> {
-    const { policyWarnings = [] } = await callLongRunning(this.#home, 'Seed', { path });
-    // those about policies mean that a test may pass although AWS would deny it
-    for (const text of policyWarnings) {
+    this.warnOfSeed(await callLongRunning(this.#home, 'Seed', { path, mode: 'layer' }));
+  }
+
+  /**
+   * The warnings about policies mean that a test may pass although AWS would deny it.
+   * @internal
+   */
+  warnOfSeed(result: SeedResult | undefined): void {
+    for (const text of result?.policyWarnings ?? []) {
       if (this.#test) this.#test.warn(text);
       else {
         this.seedWarnings.push(text);

@@ -134,8 +134,21 @@ export async function joinKeyspan(
   }
   const { seed } = collectValues(wanted) as { seed?: string };
   const isApplied = options.seed === undefined && seed === outer.status.settings?.['seed'];
-  await addSeedAndTokens(outer, { ...options, seed: isApplied ? undefined : seed });
-  return await Keyspan.at(outer.home);
+  return await connectWithSeed(outer, { ...options, seed: isApplied ? undefined : seed });
+}
+
+/**
+ * Adds a kit's seed and tokens to the installation of a surrounding command.
+ * @internal
+ */
+export async function connectWithSeed(
+  outer: RunningInstallation,
+  options: Parameters<typeof addSeedAndTokens>[1],
+): Promise<Keyspan> {
+  const result = await addSeedAndTokens(outer, options);
+  const keyspan = await Keyspan.at(outer.home);
+  keyspan.warnOfSeed(result);
+  return keyspan;
 }
 
 /** The options of the surrounding command override the variables and the project's file. */

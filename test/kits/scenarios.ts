@@ -73,14 +73,14 @@ async function isolates(test: Puppet): Promise<{ token: string }> {
 
   await test.ask('restore-after-test');
   const seed = join(temporaryDirectory(), 'seed.json');
-  writeFileSync(
-    seed,
-    JSON.stringify({
-      keys: [{ id: '1234abcd-12ab-34cd-56ef-1234567890ab', aliases: ['alias/seeded'] }],
-    }),
-  );
-  await test.ask(`seed ${seed}`);
-  await root.describeKey({ KeyId: 'alias/seeded' });
+  const key = { aliases: ['alias/seeded'] };
+  // the second seed omits the description, which must stay
+  for (const entry of [{ ...key, description: 'first' }, key]) {
+    writeFileSync(seed, JSON.stringify({ keys: [entry] }));
+    await test.ask(`seed ${seed}`);
+  }
+  const { KeyMetadata } = await root.describeKey({ KeyId: 'alias/seeded' });
+  expect(KeyMetadata?.Description).toBe('first');
   return { token };
 }
 

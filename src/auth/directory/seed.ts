@@ -4,20 +4,33 @@ import { joinParts, type CommitPart, type Write } from '../../core/commit.js';
 import { KeyspanError } from '../../core/errors.js';
 import { newGroupId, newPolicyId, newRoleId, newUserId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
-import type { SeedReport, UnrecordedChoice } from '../../protocol/seed-rule.js';
+import type { SeedReport } from '../../protocol/seed-rule.js';
 import { fillCommit } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { awsManagedPolicy } from '../policies/aws-managed.js';
 import type { Directory } from './directory.js';
 import { parseSeededPolicy } from '../policies/policy-document.js';
-import type { Organization } from '../organization.js';
 import { bindPrincipals, listPrincipals } from '../policies/principal-ids.js';
 import {
   nameRebinding,
   rebindPrincipals,
   type ListedPrincipals,
 } from '../policies/seed-binding.js';
+import { isSamePolicy, keepOmitted, listLostPolicies } from './layered-principals.js';
 import {
+  TRUSTS_NOBODY,
+  type PrincipalSeed,
+  type Seeded,
+  type SeededGroup,
+  type SeededManaged,
+  type SeededMembership,
+  type SeededPrincipal,
+  type SeededRole,
+  type SeededRoot,
+  type SeededUser,
+} from './principal-seed.js';
+import {
+  defaultVersion,
   iamArn,
   putGroup,
   putManaged,
@@ -34,73 +47,8 @@ import {
   followRootKeys,
   listRootKeys,
   type FollowedKeys,
-  type SeededAccessKey,
   type SeedPass,
 } from './seeded-access-keys.js';
-
-interface SeededPolicy {
-  readonly name: string;
-  readonly text: string;
-}
-
-interface Seeded {
-  readonly account: string;
-  readonly name: string;
-  /** begins and ends with a slash; default `/` */
-  readonly path?: string | undefined;
-  readonly tags?: readonly { readonly key: string; readonly value: string }[] | undefined;
-}
-
-interface SeededPrincipal extends Seeded {
-  /** inline policies */
-  readonly policies?: readonly SeededPolicy[] | undefined;
-  /** ARNs of managed policies */
-  readonly attached?: readonly string[] | undefined;
-  /** the ARN of a managed policy */
-  readonly boundary?: string | undefined;
-}
-
-export type SeededGroup = Omit<SeededPrincipal, 'tags' | 'boundary'>;
-
-export interface SeededUser extends SeededPrincipal {
-  /** the names of its groups */
-  readonly groups?: readonly string[] | undefined;
-  readonly accessKeys?: readonly SeededAccessKey[] | undefined;
-}
-
-/** Access keys of an account's root. */
-export interface SeededRoot {
-  readonly account: string;
-  /** if absent, the root keeps its keys, because several seeds may add to one account */
-  readonly accessKeys?: readonly SeededAccessKey[] | undefined;
-}
-
-export interface SeededMembership {
-  readonly account: string;
-  /** null if the account leaves its organization */
-  readonly organization: Organization | null;
-}
-
-export interface SeededRole extends SeededPrincipal {
-  readonly trust: string;
-  readonly description?: string | undefined;
-  readonly maxSessionSeconds?: number | undefined;
-}
-
-export interface SeededManaged extends Seeded {
-  readonly text: string;
-}
-
-/** The initial principals and policies of an installation. */
-export interface PrincipalSeed {
-  readonly memberships?: readonly SeededMembership[] | undefined;
-  readonly roots?: readonly SeededRoot[] | undefined;
-  readonly policies?: readonly SeededManaged[] | undefined;
-  readonly groups?: readonly SeededGroup[] | undefined;
-  readonly users?: readonly SeededUser[] | undefined;
-  readonly roles?: readonly SeededRole[] | undefined;
-  readonly unrecorded?: UnrecordedChoice | undefined;
-}
 
 /** The part of a commit for one item of a seed; empty if nothing changes. */
 interface Step extends CommitPart {
@@ -109,19 +57,6 @@ interface Step extends CommitPart {
   /** the ids of the access keys that it withdraws */
   readonly freedIds?: readonly string[];
 }
-
-/** `--as` ignores trust policies, so a role that is only used in that way needs none. */
-export const TRUSTS_NOBODY = JSON.stringify({
-  Version: '2012-10-17',
-  Statement: [
-    {
-      Sid: 'SeededWithoutTrustPolicy',
-      Effect: 'Deny',
-      Principal: { AWS: '*' },
-      Action: 'sts:AssumeRole',
-    },
-  ],
-});
 
 const NONE: Step = { compares: [], writes: [] };
 const SESSION_SECONDS = 3_600;
@@ -132,13 +67,13 @@ const SESSION_SECONDS = 3_600;
  * policy or group, EntityAlreadyExists for another principal's access key, KeyspanConfig
  */
 export function checkPrincipalSeed(directory: Directory, seed: PrincipalSeed): void {
-  const { policies = [], groups = [], users = [], roles = [], unrecorded } = seed;
+  const { policies = [], groups = [], users = [], roles = [], unrecorded, isLayer } = seed;
   const seededArns = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
   for (const one of groups) requirePolicies(directory, seededArns, `group ${one.name}`, one);
   for (const one of users) requireGroups(directory, groups, one);
   for (const one of users) requirePolicies(directory, seededArns, `user ${one.name}`, one);
   for (const one of roles) requirePolicies(directory, seededArns, `role ${one.name}`, one);
-  const pass = { directory, createdAt: 0, unrecorded };
+  const pass = { directory, createdAt: 0, unrecorded, isLayer };
   const freedIds = new Set(listWithdrawals(pass, seed).flatMap((step) => step().freedIds ?? []));
   for (const step of listStages({ ...pass, freedIds }, seed).flat()) step();
 }
@@ -156,7 +91,7 @@ export async function seedPrincipals(
   createdAt: number,
 ): Promise<SeedReport[]> {
   checkPrincipalSeed(directory, seed);
-  const pass = { directory, createdAt, unrecorded: seed.unrecorded };
+  const pass = { directory, createdAt, unrecorded: seed.unrecorded, isLayer: seed.isLayer };
   const withdrawals = listWithdrawals(pass, seed).filter((step) => step().writes.length > 0);
   const reports: SeedReport[][] = [];
   for (const steps of [withdrawals, ...listStages(pass, seed)]) {
@@ -189,7 +124,7 @@ function listWithdrawals(
 
 /** Each stage needs the ids that the stages before it have committed. */
 function listStages(pass: SeedPass, seed: PrincipalSeed): (() => Step)[][] {
-  const { directory, createdAt } = pass;
+  const { directory } = pass;
   const { memberships = [], roots = [], policies = [], groups = [], users = [], roles = [] } = seed;
   const listed = listSeededArns(seed);
   const roleSteps = roles.map((one) => {
@@ -197,11 +132,11 @@ function listStages(pass: SeedPass, seed: PrincipalSeed): (() => Step)[][] {
     return () => ({ ...roleStep(pass, one, listed), ...(isNew && { report: undefined }) });
   });
   return [
-    groups.map((one) => () => groupStep(directory, one, createdAt)),
+    groups.map((one) => () => groupStep(pass, one)),
     [
       ...memberships.map((one) => () => membershipStep(directory, one)),
       ...roots.map((one) => () => rootStep(pass, one)),
-      ...policies.map((one) => () => managedStep(directory, one, createdAt)),
+      ...policies.map((one) => () => managedStep(pass, one)),
       ...users.map((one) => () => userStep(pass, one)),
       ...roleSteps,
     ],
@@ -303,9 +238,10 @@ function membershipStep(directory: Directory, { account, organization }: SeededM
   return { compares: [], writes: [write], report };
 }
 
-function managedStep(directory: Directory, given: SeededManaged, createdAt: number): Step {
-  parseSeededPolicy(given.text, 'identity');
-  const present = directory.managedNamed(given.account, given.name);
+function managedStep({ directory, createdAt, isLayer }: SeedPass, entry: SeededManaged): Step {
+  parseSeededPolicy(entry.text, 'identity');
+  const present = directory.managedNamed(entry.account, entry.name);
+  const given = isLayer ? keepOmitted(entry, present, ['tags']) : entry;
   const { text, tags = [] } = given;
   const isCurrent = present?.versions.some((one) => one.isDefault && one.text === text);
   const settings = [given.path ?? '/', tags];
@@ -320,25 +256,33 @@ function managedStep(directory: Directory, given: SeededManaged, createdAt: numb
     nextVersion: 2,
   };
   const changed = present && [...listChanged(present, record), ...(isCurrent ? [] : ['policy'])];
-  const report = changed && { entry: `policy/${given.name}`, changed };
+  const name = `policy/${given.name}`;
+  const isReplaced = present && !isSamePolicy(defaultVersion(present).text, text);
+  const report = changed && { entry: name, changed, replacedPolicies: isReplaced ? [name] : [] };
   return { ...putStep(putManaged(record), present?.modRevision), report };
 }
 
-function groupStep(directory: Directory, given: SeededGroup, createdAt: number): Step {
-  const present = directory.group(given.account, given.name);
+const GROUP_FIELDS = ['policies', 'attached'] as const;
+const PRINCIPAL_FIELDS = [...GROUP_FIELDS, 'tags', 'boundary'] as const;
+const ROLE_FIELDS = [...PRINCIPAL_FIELDS, 'trust', 'description', 'maxSessionSeconds'] as const;
+
+function groupStep({ directory, createdAt, isLayer }: SeedPass, entry: SeededGroup): Step {
+  const present = directory.group(entry.account, entry.name);
+  const given = isLayer ? keepOmitted(entry, present, GROUP_FIELDS) : entry;
   const record: GroupRecord = {
     ...principalRecord(given),
     id: present?.id ?? newGroupId(),
     createdAt: present?.createdAt ?? createdAt,
   };
-  return recordStep(putGroup, present, record);
+  return recordStep(directory, putGroup, present, record);
 }
 
-function userStep(pass: SeedPass, given: SeededUser): Step {
-  const { directory, createdAt } = pass;
-  const { accessKeys = [], groups = [] } = given;
-  const groupIds = groups.flatMap((name) => directory.group(given.account, name)?.id ?? []);
-  const present = directory.user(given.account, given.name);
+function userStep(pass: SeedPass, entry: SeededUser): Step {
+  const { directory, createdAt, isLayer } = pass;
+  const present = directory.user(entry.account, entry.name);
+  const given = isLayer ? keepOmitted(entry, present, PRINCIPAL_FIELDS) : entry;
+  const listedIds = given.groups?.flatMap((name) => directory.group(given.account, name)?.id ?? []);
+  const groupIds = listedIds ?? (isLayer ? present?.groups : undefined) ?? [];
   const matching: UserRecord = {
     ...principalRecord(given),
     id: present?.id ?? newUserId(),
@@ -349,15 +293,15 @@ function userStep(pass: SeedPass, given: SeededUser): Step {
   const user = pass.isWithdrawing ? (present ?? matching) : matching;
   const arn = iamArn('user', user);
   const holder = { arn, ids: present?.accessKeys ?? [], memory: present?.seeded };
-  const keys = followAccessKeys(pass, holder, accessKeys);
+  const keys = followAccessKeys(pass, holder, given.accessKeys);
   const record: UserRecord = { ...user, accessKeys: keys.ids, seeded: keys.memory };
-  return withAccessKeys(recordStep(putUser, present, record), keys);
+  return withAccessKeys(recordStep(directory, putUser, present, record), keys);
 }
 
 function rootStep(pass: SeedPass, { account, accessKeys }: SeededRoot): Step {
   const entry = `the root of ${account}`;
   const present = listRootKeys(pass.directory, account);
-  if (!accessKeys) return { ...NONE, report: { entry, kept: present } };
+  if (!accessKeys) return pass.isLayer ? NONE : { ...NONE, report: { entry, kept: present } };
   const report = present.length > 0 ? { entry } : undefined;
   return withAccessKeys({ ...NONE, report }, followRootKeys(pass, { account, accessKeys }));
 }
@@ -372,11 +316,13 @@ function withAccessKeys(own: Step, { part, changes, undecided }: FollowedKeys): 
   };
 }
 
-function roleStep(pass: SeedPass, given: SeededRole, listed: ListedPrincipals): Step {
-  const { directory, createdAt } = pass;
-  const { trust, description, maxSessionSeconds = SESSION_SECONDS } = given;
-  const present = directory.role(given.account, given.name);
-  const names = listTrusted(given);
+function roleStep(pass: SeedPass, entry: SeededRole, listed: ListedPrincipals): Step {
+  const { directory, createdAt, isLayer } = pass;
+  const present = directory.role(entry.account, entry.name);
+  const given = isLayer ? keepOmitted(entry, present, ROLE_FIELDS) : entry;
+  const { trust = TRUSTS_NOBODY, description, maxSessionSeconds = SESSION_SECONDS } = given;
+  // a trust policy that a layer omits keeps its bindings
+  const names = listTrusted(entry);
   const isAsGiven = present && isDeepStrictEqual(JSON.parse(present.trust), JSON.parse(trust));
   const former = present?.principalIds;
   const rebound = isAsGiven && rebindPrincipals(directory, listed, { names, principalIds: former });
@@ -388,13 +334,14 @@ function roleStep(pass: SeedPass, given: SeededRole, listed: ListedPrincipals): 
     principalIds: isAsGiven ? rebound || former : bindPrincipals(directory, names),
     maxSessionSeconds,
     ...(description !== undefined && { description }),
+    ...(isLayer && { linkedService: present?.linkedService }),
   };
-  const { report, ...part } = recordStep(putRole, present, record);
+  const { report, ...part } = recordStep(directory, putRole, present, record);
   const changed = [...(report?.changed ?? []), ...(rebound ? [nameRebinding('trust')] : [])];
   return { ...part, report: report && { ...report, changed } };
 }
 
-function listTrusted({ name, trust }: SeededRole): string[] {
+function listTrusted({ name, trust = TRUSTS_NOBODY }: SeededRole): string[] {
   const arns = listPrincipals(parseSeededPolicy(trust, 'trust')).map(localizeArn);
   const max = LIMITS.policy_principal_ids_max;
   if (arns.length > max) {
@@ -406,6 +353,7 @@ function listTrusted({ name, trust }: SeededRole): string[] {
 
 /** Writes a group, a user or a role, unless it is stored like that already. */
 function recordStep<R extends GroupRecord>(
+  directory: Directory,
   toPut: (record: R) => Write & { op: 'put' },
   present: (R & { readonly kind: string; readonly modRevision: number }) | undefined,
   record: R,
@@ -414,7 +362,10 @@ function recordStep<R extends GroupRecord>(
   if (!present) return putStep(put, undefined);
   const step = sameBytes(toPut(present), put) ? NONE : putStep(put, present.modRevision);
   const entry = `${present.kind}/${record.name}`;
-  return { ...step, report: { entry, changed: listChanged(present, record) } };
+  const replacedPolicies = listLostPolicies(directory, present, record).map(
+    (policy) => `${policy} of ${entry}`,
+  );
+  return { ...step, report: { entry, changed: listChanged(present, record), replacedPolicies } };
 }
 
 function principalRecord(given: SeededPrincipal) {

@@ -31,6 +31,7 @@ export interface SeedPass {
   /** simulated time in seconds since 1970 */
   readonly createdAt: number;
   readonly unrecorded?: UnrecordedChoice | undefined;
+  readonly isLayer?: boolean | undefined;
   /** whether it only withdraws access keys, which frees their ids for other principals */
   readonly isWithdrawing?: boolean;
   /** for a pass that commits nothing: the ids that the withdrawals would have freed */
@@ -60,13 +61,15 @@ const toBytes = (secret: string): Uint8Array => Buffer.from(secret, 'utf8');
 
 /**
  * The caller commits the result together with the holder's record, which lists the keys.
+ * @param written undefined if the file omits the field
  * @throws ValidationException; EntityAlreadyExists for another principal's access key
  */
 export function followAccessKeys(
   pass: SeedPass,
   holder: KeyHolder,
-  given: readonly SeededAccessKey[],
+  written: readonly SeededAccessKey[] | undefined,
 ): FollowedKeys {
+  const given = written ?? [];
   const { keys } = pass.directory;
   for (const key of given) requireValid(key);
   const wanted = listSecrets(keys, given, ({ secret }) => toBytes(secret));
@@ -74,7 +77,9 @@ export function followAccessKeys(
   const current = listSecrets(keys, held, ({ id }) => keys.stored(id)?.value.secret);
   // without a record, the file's keys are added, and only the others are in doubt
   const memory = holder.memory ?? toMemory([], [...current.keys()]);
-  const comparison = { memory, wanted, current, unrecorded: pass.unrecorded };
+  const lists = written ? ['accessKeys'] : [];
+  const layerLists = pass.isLayer ? lists : undefined;
+  const comparison = { memory, wanted, current, unrecorded: pass.unrecorded, layerLists };
   const following = followSeed(comparison);
   const isDeferred = ({ step }: SeedChange): boolean => step === 'set' && !!pass.isWithdrawing;
   const changes = following.changes.filter((change) => !isDeferred(change));

@@ -31,7 +31,7 @@ import {
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import type { NestedUp } from '../../installation/nested-runs/replacement.js';
-import { listOuterCommands } from '../../home/run-state/run-folder.js';
+import { isReplacementRoot, listOuterCommands } from '../../home/run-state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
@@ -192,8 +192,11 @@ async function applyToRunning(
 
 /** Applies a seed to a running daemon. */
 async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
-  const { callLongRunning } = await import('../../installation/operator-client.js');
-  const applying = callLongRunning(home, 'Seed', { path: seed.path });
+  const { callLongRunning, callOperator } = await import('../../installation/operator-client.js');
+  // if a run, a check or a kit has started the installation, the home's own seed is theirs
+  const { hasOwner } = await callOperator(home, 'StartSettings');
+  const mode = hasOwner || isReplacementRoot(home.root) ? 'layer' : undefined;
+  const applying = callLongRunning(home, 'Seed', { path: seed.path, mode });
   const { tokens, warning, ...keys } = await seed.during(applying);
   const count = ({ made, present }: typeof keys): string =>
     `${made} created, ${present} already present.`;
@@ -264,11 +267,12 @@ interface Attempt extends Omit<NestedUp<UpOptions>, 'options'> {
 async function start(
   home: Home,
   options: UpOptions,
-  { timeoutMs, mayWait, seed, backup, tokens, ownLock, settings, afterStart }: Attempt,
+  { timeoutMs, mayWait, seed, backup, tokens, ownLock, ...nested }: Attempt,
 ): Promise<number | undefined> {
+  const { settings, daemonArgs = [], afterStart } = nested;
   const detached = options.detach ?? false;
   const file = settings && (await writeSettings(home, settings));
-  const args = file ? ['--settings', file.path] : [];
+  const args = [...(file ? ['--settings', file.path] : []), ...daemonArgs];
   const { child, ready } = startDaemon(home, options, {
     detached,
     args,

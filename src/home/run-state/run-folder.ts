@@ -158,6 +158,9 @@ export function findReplacementRoot(root: string): string | undefined {
   return folder === undefined ? undefined : locateReplacement(folder);
 }
 
+export const isReplacementRoot = (root: string): boolean =>
+  listOuterFolders().some((folder) => locateReplacement(folder) === root);
+
 /** Makes the script's other commands wait until this process has started the replacement. */
 export function noteStartBegun(folder: string): void {
   writeFileSync(join(folder, STARTER_FILE), JSON.stringify({ v: 1, ...ownIdentity() }));

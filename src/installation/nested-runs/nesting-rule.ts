@@ -78,7 +78,7 @@ export interface UpSituation extends Pick<RunSituation, 'unmet' | 'isCopyable' |
 /** Decides for `keyspan up` on the outer command's home. */
 export function chooseForUp(situation: UpSituation): Exclude<Choice, 'empty'> {
   const { unmet, state, isReplaced, isReplaceable, wasJoined } = situation;
-  // the replacement keeps its home, and the seed adds only what is missing there
+  // the replacement keeps its home, and does not get the outer seed a second time
   if (isReplaced) return 'seeded';
   if (!isReplaceable) return 'outer';
   if (state === 'deleted') return 'seeded';

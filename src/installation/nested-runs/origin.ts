@@ -53,7 +53,7 @@ export async function inheritFromOrigin(
 ): Promise<void> {
   try {
     // a copy has its tokens, but only their seed tells the daemon their PINs
-    if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token });
+    if (!isCopied || inner.status.tokens) await addSeedAndTokens(inner, { seed, token }, 'outer');
     if (isCopied && hsms !== undefined) await resize(inner, hsms);
     if (roleRecord !== undefined) await callOperator(inner.home, 'RoleStart', { id: roleRecord });
   } catch (error) {

@@ -16,7 +16,7 @@ import { readSettingsFile } from '../../settings/read-settings.js';
 import { ALL_SETTINGS } from '../../settings/settings.js';
 import type { SettingValues } from '../../settings/variables.js';
 import type { StartOptions } from '../daemon-process.js';
-import { addSeedAndTokens, type RunningInstallation } from '../joining.js';
+import { addPostponedSeed, POSTPONE_SEED, type RunningInstallation } from '../joining.js';
 import type { UpSituation } from './nesting-rule.js';
 import { avoidPorts } from './nesting.js';
 import { callOperator } from '../operator-client.js';
@@ -44,6 +44,7 @@ export interface NestedUp<T> {
   readonly options: T;
   /** the daemon's settings, in place of the keyspan.yaml in its home */
   readonly settings?: object;
+  readonly daemonArgs?: readonly string[];
   /** completes a daemon that `up` has started, and returns its new status */
   readonly afterStart?: (started: RunningInstallation) => Promise<InstallationStatus>;
 }
@@ -65,23 +66,20 @@ export async function replaceOuter<T extends StartOptions>(
   await callOperator(outer.home, 'AwsListen', { ports: [] });
   if (isCopied) await copyOnce(origin, home);
 
-  // the outer seed comes first, as it does in the outer installation
-  const postponesSeed = origin.seed !== undefined;
   const options = {
     ...(await choosePorts(given, request)),
     // a file cannot hold this setting
     ...(inherited.faults === true && { faults: true }),
-    seed: postponesSeed ? undefined : given.seed,
   };
   const afterStart = async (started: RunningInstallation): Promise<InstallationStatus> => {
     await inheritFromOrigin(origin, started);
     if (isFirstStart) await applyHsms(started, hsms);
-    if (postponesSeed) await addSeedAndTokens(started, { seed: given.seed });
+    await addPostponedSeed(started);
     await takeOverEndpoints(started, outer);
     noteStartFinished(owner.plan.folder);
     return await callOperator(started.home, 'Status');
   };
-  return { options, settings, afterStart };
+  return { options, settings, daemonArgs: [POSTPONE_SEED], afterStart };
 }
 
 /** From now on, the script's commands find the new home, and wait until this `up` has finished. */

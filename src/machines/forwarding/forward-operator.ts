@@ -30,11 +30,10 @@ export function forwardOperator(machine: Machine): OperatorHandlers {
     ...all,
     BackupExport: withFile('BackupExport'),
     BackupImport: withFile('BackupImport'),
-    Seed: async ({ path }: { path: string }) =>
-      forwardSeed(
-        machine,
-        await (await import('../../operator/seeds/seed-file.js')).readSeed(path),
-      ),
+    Seed: async ({ path, mode }: Pick<Seed, 'mode'> & { path: string }) => {
+      const { readSeed } = await import('../../operator/seeds/seed-file.js');
+      return await forwardSeed(machine, { ...(await readSeed(path)), mode });
+    },
   } as unknown as OperatorHandlers;
 }
 

@@ -1,11 +1,7 @@
 import { isAccount } from '../../core/arn.js';
 import { LIMITS } from '../../core/limits.js';
 import { isAccessKeyId, isSecretAccessKey, isSeedPath } from '../../core/ids.js';
-import {
-  TRUSTS_NOBODY,
-  type SeededMembership,
-  type SeededRoot,
-} from '../../auth/directory/seed.js';
+import type { SeededMembership, SeededRoot } from '../../auth/directory/principal-seed.js';
 import { readOrganization } from '../../auth/organization.js';
 import { parseSeededPolicy } from '../../auth/policies/policy-document.js';
 import { looseInt, strictObject } from '../../protocol/file-schemas.js';
@@ -72,10 +68,7 @@ const userSchema = strictObject({
 });
 const roleSchema = strictObject({
   ...withPolicies,
-  trust: orElse(
-    policy((json) => parseSeededPolicy(json, 'trust')),
-    TRUSTS_NOBODY,
-  ),
+  trust: optional(policy((json) => parseSeededPolicy(json, 'trust'))),
   description: optional(text({ min: 0, max: 1_000 })),
   maxSessionSeconds: optional(looseInt({ min: 3_600, max: 43_200 })),
 });

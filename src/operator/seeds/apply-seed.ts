@@ -1,9 +1,7 @@
-import type { Events } from '../../audit/events.js';
 import { wipe } from '../../core/bytes.js';
-import type { Clock } from '../../core/clock.js';
+import { SEED_ACTION } from '../../core/call.js';
 import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
-import type { Logger } from '../../core/logs/log.js';
 import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../server.js';
 import { readVariable } from '../../core/processes/environment.js';
@@ -12,42 +10,29 @@ import { checkPrincipalSeed, listSeededArns, seedPrincipals } from '../../auth/d
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { SeedReport } from '../../protocol/seed-rule.js';
-import type { Callers } from '../../auth/callers.js';
-import type { BucketTarget } from './seeded-buckets.js';
-import type { SeededTokens } from './seeded-tokens.js';
 import type { Seed } from './seed-file.js';
 import type { SeededAccounts } from './account-schema.js';
-import type { AccountRegion } from './foreign-resources.js';
+import { locateEntries } from './layer.js';
+import type { SeedTarget } from './seed-target.js';
+import { compareEntries, hasAllEntries, type EntryChanges } from './seeded-entries.js';
 import { atPlace } from './seed-errors.js';
-import { describeChanges, warnOfDifferences } from './seed-reports.js';
+import {
+  describeChanges,
+  describeEntries,
+  warnOfDifferences,
+  warnOfReplacedPolicies,
+} from './seed-reports.js';
 import { warnOfAccessKeys, warnOfBreaches, warnOfSeed } from './seed-warnings.js';
-import { planKeys, rebindKeys, seedAliases, seedKeys, type KeyTarget } from './seeded-keys.js';
-
-/** The installation that receives a seed. */
-export interface SeedTarget {
-  readonly served: {
-    readonly kms: Pick<KeyTarget, 'seeder'>;
-    readonly callers: Pick<Callers, 'directory'>;
-    readonly s3: { load(): Promise<{ readonly context: BucketTarget['s3'] }> };
-  };
-  readonly tokens: Pick<SeededTokens, 'apply' | 'check'>;
-  /** the cluster that backs KMS, if there is one */
-  readonly own: AccountRegion | undefined;
-  readonly config: AccountRegion;
-  readonly clock: Clock;
-  /** when aborted, seeding stops after the keys in progress */
-  readonly signal: AbortSignal;
-  readonly log: Logger;
-  readonly events: Pick<Events, 'operatorEvent' | 'seedCheckEvent'>;
-}
+import { planKeys, rebindKeys, seedAliases, seedKeys } from './seeded-keys.js';
 
 /** The operator handlers that apply a seed, or only tokens, to a running daemon. */
 export const seedHandlers = (target: SeedTarget) =>
   ({
     TokenSeed: ({ tokens }) => target.tokens.apply(tokens),
-    Seed: async ({ path }) => {
-      const seed = await (await import('./seed-file.js')).readSeed(path);
-      return await applySeed(seed, target);
+    Seed: async ({ path, mode }) => {
+      const { readSeed, withArnAccount } = await import('./seed-file.js');
+      const seed = withArnAccount(await readSeed(path), target.config.arnAccount);
+      return await applySeed({ ...seed, mode }, target);
     },
   }) satisfies Partial<OperatorHandlers>;
 
@@ -71,8 +56,14 @@ type Planner = (seed: Seed, target: SeedTarget, progress: Progress) => Promise<A
  * are checked before any is applied. After an interruption, applying it again does the rest.
  * @throws KeyspanError the error of the first entry that fails, identifying that entry
  */
-export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedResult> {
+export async function applySeed(given: Seed, target: SeedTarget): Promise<SeedResult> {
   try {
+    // to apply it again would undo the layers. Its tokens tell the daemon their PINs
+    if (given.mode === 'outer' && (await hasAllEntries(given, target))) {
+      const tokens = given.tokens?.length && { tokens: await target.tokens.apply(given.tokens) };
+      return { made: 0, present: given.keys.length, ...tokens };
+    }
+    const seed = given.mode === 'layer' ? await locateEntries(given, target) : given;
     const skipped = seed.skipped && [...seed.skipped];
     const progress: Progress = {
       result: { made: 0, present: 0 },
@@ -85,36 +76,54 @@ export async function applySeed(seed: Seed, target: SeedTarget): Promise<SeedRes
     for (const plan of [planTokens, planAccounts, planKeysAndAliases, planBuckets]) {
       applications.push(await plan(seed, target, progress));
     }
+    const recordEntries = await compareEntries(seed, target);
     for (const apply of applications) await apply();
     // the daemon is stopping, so the seed may be incomplete
     if (target.signal.aborted) return progress.result;
+    const entries = await recordEntries();
     target.log.info(progress.result, 'applied the seed');
     target.events.operatorEvent({ action: 'seed' });
-    return await describeResult(seed, target, progress);
+    return await describeResult(seed, target, { ...progress, entries });
   } catch (error) {
     // some principals and keys may have been created before the failure
     const code = isKeyspanError(error) ? error.code : 'InternalFailure';
     target.events.operatorEvent({ action: 'seed', code });
     throw error;
   } finally {
-    for (const { materials } of seed.keys) wipe(...materials);
+    for (const { materials } of given.keys) wipe(...materials);
   }
 }
 
 async function describeResult(
   seed: Seed,
   target: SeedTarget,
-  { result, reports, warnings, skipped }: Progress,
+  { result, reports, warnings, skipped, entries }: Progress & { readonly entries: EntryChanges },
 ): Promise<SeedResult> {
-  const policyWarnings = [...warnOfDifferences(reports), ...(await reportBreaches(seed, target))];
+  const policyWarnings = [
+    ...warnOfDifferences(reports),
+    ...(seed.mode === 'layer' ? reportReplacedPolicies(reports, target) : []),
+    ...(await reportBreaches(seed, target)),
+  ];
   const warning = [
     ...describeChanges(reports),
+    ...describeEntries(entries),
     ...warnings,
     ...warnOfSeed({ ...seed, ...(skipped && { skipped }) }),
     ...warnOfAccessKeys(seed, target.served.callers.directory),
     ...policyWarnings,
   ].join('\n');
   return { ...result, ...(warning && { warning, policyWarnings }) };
+}
+
+/** @returns the warnings */
+function reportReplacedPolicies(reports: readonly SeedReport[], target: SeedTarget): string[] {
+  const policies = [...new Set(reports.flatMap(({ replacedPolicies = [] }) => replacedPolicies))];
+  // only a run as a role promises that the policies were in effect
+  for (const policy of target.served.callers.directory.isUnderTest ? policies : []) {
+    const breach = { rule: 'replaced-policy', subject: `an inner seed replaces ${policy}` };
+    target.events.breachEvent({ breach, action: SEED_ACTION, caller: policy, requestId: '' });
+  }
+  return warnOfReplacedPolicies(policies);
 }
 
 /** @returns the warnings */
@@ -131,14 +140,14 @@ async function reportBreaches(seed: Seed, target: SeedTarget): Promise<string[]>
 
 const NOTHING: Application = () => Promise.resolve();
 
-const planTokens: Planner = async ({ tokens: specs = [] }, { tokens }, progress) => {
+const planTokens: Planner = async ({ tokens: specs = [], mode }, { tokens }, progress) => {
   if (specs.length === 0) return NOTHING;
   for (const [at, spec] of specs.entries())
-    await atPlace(`tokens[${at}]`, () => tokens.check(spec));
+    await atPlace(`tokens[${at}]`, () => tokens.check(spec, mode));
   return async () => {
     progress.result = { ...progress.result, tokens: await tokens.apply(specs) };
     for (const spec of specs) {
-      const checked = await tokens.check(spec);
+      const checked = await tokens.check(spec, mode);
       if (!checked) continue;
       await checked.remember();
       progress.reports.push(checked.report);
@@ -149,10 +158,11 @@ const planTokens: Planner = async ({ tokens: specs = [] }, { tokens }, progress)
   };
 };
 
-const planAccounts: Planner = async ({ accounts, unrecorded }, { served, clock }, progress) => {
+const planAccounts: Planner = async (given, { served, clock }, progress) => {
+  const { accounts, unrecorded, mode } = given;
   if (Object.values(accounts).every((kind) => kind.length === 0)) return NOTHING;
   const { directory } = served.callers;
-  const seed = { ...spareOuterRole(accounts, directory), unrecorded };
+  const seed = { ...spareOuterRole(accounts, directory), unrecorded, isLayer: mode === 'layer' };
   await atPlace('accounts', () => checkPrincipalSeed(directory, seed));
   return async () => {
     const apply = () => seedPrincipals(directory, seed, simulatedSeconds(clock));
@@ -192,7 +202,13 @@ const planBuckets: Planner = async (seed, { served, own, config }, progress) => 
   if (buckets.length === 0) return NOTHING;
   const { context: s3 } = await served.s3.load();
   const { checkBucket, seedBucket } = await import('./seeded-buckets.js');
-  const target = { s3, usual: own ?? config, listed: listSeededArns(seed.accounts), unrecorded };
+  const target = {
+    s3,
+    usual: own ?? config,
+    listed: listSeededArns(seed.accounts),
+    unrecorded,
+    isLayer: seed.mode === 'layer',
+  };
   for (const [at, bucket] of buckets.entries()) {
     await atPlace(`buckets[${at}]`, () => checkBucket(target, bucket));
   }

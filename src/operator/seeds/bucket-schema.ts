@@ -5,7 +5,6 @@ import { toKeyReference } from '../../protocol/keyspan/key-actions.js';
 import {
   list,
   optional,
-  orElse,
   SchemaError,
   text,
   type Infer,
@@ -27,13 +26,13 @@ const fields = strictObject({
   allowSseC: optional(looseFlag),
   versioning: optional(looseFlag),
   policy: optional(policy(() => undefined)),
-  tags: orElse(tags, []),
+  tags: optional(tags),
 });
 export type SeededBucket = Infer<typeof fields>;
 
 const bucketSchema: Schema<SeededBucket> = (value) => {
   const bucket = fields(value);
-  within('tags', () => requireValidTags(bucket.tags, 'Bucket'));
+  within('tags', () => requireValidTags(bucket.tags ?? [], 'Bucket'));
   within('policy', () => bucket.policy && readBucketPolicy(bucket.policy.trim(), bucket.name));
   return bucket;
 };

@@ -17,14 +17,14 @@ const SERVED_ARN = /^arn:[^:]*:(?:kms|cloudhsm|ec2):([^:]*):([^:]*):/;
 
 /** Finds the roles and users whose policies are for another account, region or partition. */
 export function findForeignResources(
-  { accounts, keys }: Seed,
+  { accounts, keys, mode }: Seed,
   own: AccountRegion,
 ): { readonly place: string; readonly breaches: AwsBreach[] }[] {
   const owners = [own, ...keys];
   const holders = [
     ...accounts.roles.map((holder) => ({ holder, place: `role/${holder.name}` })),
     ...accounts.users.map((holder) => ({ holder, place: `user/${holder.name}` })),
-  ];
+  ].filter(({ holder }) => mode !== 'layer' || hasPolicyFields(holder));
   const known = {
     account: new Set([...owners, ...accounts.roles, ...accounts.users].map((one) => one.account)),
     region: new Set(owners.map(({ region }) => region)),
@@ -47,6 +47,10 @@ export function findForeignResources(
     return { place, breaches: [...breaches, { rule: 'foreign-resources', subject, advice }] };
   });
 }
+
+/** A layer that has none of these leaves the policies as they are, and so their findings too. */
+const hasPolicyFields = ({ policies, attached, boundary }: Holder): boolean =>
+  (policies ?? attached ?? boundary) !== undefined;
 
 const listForeignAttachments = ({ attached = [], boundary = '' }: Holder): AwsBreach[] =>
   [...attached, boundary]

@@ -7,7 +7,7 @@ import { digestGrantTerms, type GrantTerms } from '../../aws/kms/records/grant-r
 import { readTerms } from '../../aws/kms/grants/grant-terms.js';
 import { MATERIAL_TAG } from '../../aws/kms/formats/custom-tags.js';
 import { readKeyKind, toVaultKeyKind } from '../../aws/kms/formats/key-spec.js';
-import type { KeySeed } from '../../aws/kms/seeds/key-seed.js';
+import type { KeyEntry } from '../../aws/kms/seeds/layered-key.js';
 import { accountId, looseFlag, looseInt, strictObject } from '../../protocol/file-schemas.js';
 import {
   SchemaError,
@@ -26,12 +26,10 @@ import { withKeyIds } from './key-ids.js';
 import { findMisreading, materialSchema } from './key-material.js';
 import { withSchemaErrors, checked, policy, tags } from './seed-schemas.js';
 
-/** A seeded key; account and region default to the installation's. */
-export type SeededKey = Omit<KeySeed, 'account' | 'region'> &
-  Partial<Pick<KeySeed, 'account' | 'region'>> & {
-    /** where the file defines it, if not under `keys` */
-    readonly place?: string;
-  };
+export interface SeededKey extends KeyEntry {
+  /** where the file defines it, if not under `keys` */
+  readonly place?: string;
+}
 
 /** Passes a value through, to be validated once the key's spec is known. */
 const unread: Schema<unknown> = (value) => value;
@@ -193,6 +191,17 @@ export function refuseDuplicates(values: readonly string[], field: string): void
   if (new Set(values).size < values.length) throw new SchemaError('has a duplicate', [field]);
 }
 
+const COLLECTIONS = ['tags', 'aliases', 'grants', 'replicas'] as const;
+/** An entry that has passed `keySchema`, without the defaults. */
+type WrittenKey = Partial<Record<'id' | (typeof COLLECTIONS)[number], unknown>>;
+
+function listCollections(key: WrittenKey): string[] {
+  const isNamedByAlias =
+    key.id === undefined && Array.isArray(key.aliases) && key.aliases.length > 0;
+  const written = COLLECTIONS.filter((field) => key[field] !== undefined);
+  return written.filter((field) => field !== 'aliases' || !isNamedByAlias);
+}
+
 /**
  * Parses the `keys` field.
  * @throws SchemaError
@@ -215,7 +224,9 @@ export function readKeys(value: unknown): SeededKey[] {
         });
       }
       take(key.id, 'is a duplicate key id', 'id');
-      return given[at]?.id === undefined ? { ...read, hasDerivedId: true } : read;
+      const lists = listCollections((value as WrittenKey[])[at] ?? {});
+      const hasDerivedId = given[at]?.id === undefined;
+      return { ...read, ...(lists.length > 0 && { lists }), ...(hasDerivedId && { hasDerivedId }) };
     } catch (error) {
       throw error instanceof SchemaError ? error.within(String(at)) : error;
     }

@@ -1,4 +1,5 @@
 // Applies AWS's rules to the policies of a seed, since that is how production's policies arrive.
+import { TRUSTS_NOBODY } from '../../auth/directory/principal-seed.js';
 import type { Identities } from '../../auth/policies/identities.js';
 import { explainError } from '../../core/errors/explained-error.js';
 import { parsePolicy, parseSeededPolicy } from '../../auth/policies/policy-document.js';
@@ -87,7 +88,10 @@ function listIdentityPolicies({ accounts }: Seed, directory: Identities): Seeded
   ];
 }
 
-function listResourcePolicies({ accounts, keys }: Seed, directory: Identities): SeededPolicy[] {
+function listResourcePolicies(
+  { accounts, keys, mode }: Seed,
+  directory: Identities,
+): SeededPolicy[] {
   const checkAs = (kind: 'key' | 'trust', text: string) => (request: RuledRequest) => {
     const document = parseSeededPolicy(text, kind);
     const names = listPrincipals(document);
@@ -97,8 +101,10 @@ function listResourcePolicies({ accounts, keys }: Seed, directory: Identities): 
     parsePolicy(text, kind);
   };
   return [
-    ...accounts.roles.map(({ account, name, trust }) => {
-      return { place: `the trust policy of role/${name}`, account, check: checkAs('trust', trust) };
+    ...accounts.roles.flatMap(({ account, name, trust }) => {
+      if (trust === undefined && mode === 'layer') return [];
+      const check = checkAs('trust', trust ?? TRUSTS_NOBODY);
+      return { place: `the trust policy of role/${name}`, account, check };
     }),
     ...keys.flatMap(({ account, aliases, id, params: { Policy } }) => {
       const place = `the key policy of ${aliases[0] ?? `key/${id}`}`;

@@ -6,7 +6,11 @@ import { LIMITS } from '../../core/limits.js';
 import { strictObject } from '../../protocol/file-schemas.js';
 import { tokenSpecs, type TokenSpec } from '../../protocol/keyspan/token-specs.js';
 import { SchemaError, object, oneOf, optional, orElse } from '../../protocol/schema.js';
-import { UNRECORDED_CHOICES, type UnrecordedChoice } from '../../protocol/seed-rule.js';
+import {
+  UNRECORDED_CHOICES,
+  type SeedMode,
+  type UnrecordedChoice,
+} from '../../protocol/seed-rule.js';
 import { findNoBreakSpace, parseInputYaml } from '../../core/text/input-yaml.js';
 import { isLocalKmsSeed, readLocalKmsSeed, type SeededAlias, type Skip } from './local-kms-seed.js';
 import { readAccounts, type SeededAccounts } from './account-schema.js';
@@ -26,6 +30,8 @@ export interface Seed {
   /** decides the differences that a home cannot trace to a seed or to its user */
   readonly unrecorded?: UnrecordedChoice;
   readonly isOfLocalKms?: true;
+  /** it comes from whoever applies the file, and is absent for the home's own seed */
+  readonly mode?: SeedMode | undefined;
   /** those that do not come with their keys */
   readonly aliases?: readonly SeededAlias[];
   /** what was left out, if it was read leniently. It is then applied in the same way */
@@ -63,6 +69,12 @@ export async function readSeed(path: string, skip?: Skip): Promise<Seed> {
       cause,
     });
   }
+}
+
+/** Gives the ARNs of a local-kms seed's keys an account that does not have twelve digits. */
+export function withArnAccount(seed: Seed, arnAccount: string | undefined): Seed {
+  if (arnAccount === undefined || !seed.isOfLocalKms) return seed;
+  return { ...seed, keys: seed.keys.map((key) => ({ ...key, arnAccount })) };
 }
 
 /** Like local-kms, it leaves out what it cannot use, up to the whole file. */

@@ -1,10 +1,11 @@
 // Tells the user what a seed has done to existing entries, and what it has left undone.
 import { line } from '../../core/text/printable-text.js';
 import { splitName, type SeedReport } from '../../protocol/seed-rule.js';
+import type { EntryChanges, FoundEntry } from './seeded-entries.js';
 
 const ENTRIES_SHOWN_MAX = 20;
 
-type Kind = Exclude<keyof SeedReport, 'entry'>;
+type Kind = Exclude<keyof SeedReport, 'entry' | 'replacedPolicies'>;
 
 const WORDING: Readonly<Record<Kind, (entry: string, names: string) => string>> = {
   changed: (entry, names) => line`The seed has changed ${entry}: ${names}`,
@@ -25,9 +26,31 @@ function describe(reports: readonly SeedReport[], kind: Kind): string[] {
     const names = new Set(ofEntry.flatMap((report) => report[kind] ?? []));
     return names.size > 0 ? WORDING[kind](entry, [...names].join(', ')) : [];
   });
-  const more = lines.splice(ENTRIES_SHOWN_MAX).length;
-  return more > 0 ? [...lines, `That also applies to ${more} more entries.`] : lines;
+  return shorten(lines);
 }
+
+function shorten(lines: readonly string[]): string[] {
+  const more = lines.length - ENTRIES_SHOWN_MAX;
+  const rest = more > 0 ? [`That also applies to ${more} more entries.`] : [];
+  return [...lines.slice(0, ENTRIES_SHOWN_MAX), ...rest];
+}
+
+const formatEntry = ({ entry, names }: FoundEntry): string =>
+  names.length > 0 ? `${entry} (${names.join(', ')})` : entry;
+
+/** No line is left out, because a later application would not repeat it. */
+export const describeEntries = ({ recreated, leftOver }: EntryChanges): string[] => [
+  ...recreated.map(
+    (entry) => line`The seed has created a deleted entry again: ${formatEntry(entry)}`,
+  ),
+  ...leftOver.map(
+    (entry) =>
+      line`Warning: this is no longer in the seed, but works until you delete it: ${formatEntry(entry)}`,
+  ),
+];
+
+export const warnOfReplacedPolicies = (policies: readonly string[]): string[] =>
+  shorten(policies.map((policy) => line`Warning: this seed replaces ${policy}.`));
 
 const ROOT_KEYS_ADVICE =
   'To withdraw the access keys of a root, give its account "accessKeys: []".';

@@ -11,6 +11,7 @@ import {
   presentIf,
   rememberFollowed,
   rememberUnrecorded,
+  replacesPolicy,
   toMemory,
   toValues,
   type SeedChange,
@@ -38,6 +39,7 @@ export interface BucketTarget {
   readonly usual: AccountRegion;
   readonly listed: ListedPrincipals;
   readonly unrecorded: UnrecordedChoice | undefined;
+  readonly isLayer: boolean;
 }
 
 /** @throws KeyspanError KeyspanConfig if the bucket cannot follow the seed */
@@ -85,7 +87,7 @@ function toRecord({ s3, usual }: BucketTarget, bucket: SeededBucket): BucketReco
     encryption: { algorithm, keyId, bucketKey, blocksCustomerKeys: !bucket.allowSseC },
     policy,
     principalIds: document && bindPrincipals(s3.identities, listPrincipals(document)),
-    tags: bucket.tags,
+    tags: bucket.tags ?? [],
     // a seed that asks for a public policy gets it
     ...(document && isPublic(document) && { publicAccessBlock: undefined }),
   };
@@ -113,6 +115,18 @@ function listWanted(given: SeededBucket, record: BucketRecord): SeedValues {
     ...listValues(given.name, record),
     ...defaults.map((flag) => [flag, DEFAULT] as const),
   ]);
+}
+
+/** A policy says whether the bucket is public, so a layer that has one decides that too. */
+const listCollections = ({ tags, policy }: SeededBucket): string[] => [
+  ...(tags ? ['tags'] : []),
+  ...(policy ? ['publicAccess'] : []),
+];
+
+/** Block Public Access returns only if the public policy goes, so one from the API keeps working. */
+function sparePublicAccess(changes: readonly SeedChange[]): readonly SeedChange[] {
+  if (changes.some(({ name }) => name === 'policy')) return changes;
+  return changes.filter(({ name, step }) => name !== 'publicAccess' || step === 'set');
 }
 
 type Changer = (
@@ -152,9 +166,10 @@ function followBucket(
   const wanted = listWanted(entry, given);
   const current = listValues(name, bucket);
   const memory = bucket.seeded ?? rememberUnrecorded(wanted, current);
-  const comparison = { memory, wanted, current, unrecorded: target.unrecorded };
+  const layerLists = target.isLayer ? listCollections(entry) : undefined;
+  const comparison = { memory, wanted, current, unrecorded: target.unrecorded, layerLists };
   const following = followSeed(comparison);
-  const { changes, undecided } = following;
+  const changes = sparePublicAccess(following.changes);
   let record: BucketRecord = { ...bucket, seeded: rememberFollowed(comparison, following) };
   for (const change of changes) {
     record = { ...record, ...CHANGERS[change.field]?.(record, given, change) };
@@ -170,7 +185,10 @@ function followBucket(
     record = { ...record, principalIds };
     changed.push(nameRebinding('policy'));
   }
-  return { record, report: { entry: `bucket/${name}`, changed, undecided } };
+  const { undecided } = following;
+  const isReplaced = replacesPolicy(comparison, following);
+  const replacedPolicies = isReplaced ? [`the policy of the bucket ${name}`] : [];
+  return { record, report: { entry: `bucket/${name}`, changed, undecided, replacedPolicies } };
 }
 
 function rebindPolicy(

@@ -80,7 +80,9 @@ export function planKeys(seed: Seed, target: KeyTarget): PlannedKeys {
 function listRegionalSeeds(key: SeededKey, seed: Seed, { usual }: KeyTarget): KeySeed[] {
   const { account, region } = usual;
   const hasSeparateAliases = seed.aliases !== undefined;
-  const primary = { account, region, ...key, hasSeparateAliases, unrecorded: seed.unrecorded };
+  const { unrecorded, mode } = seed;
+  const layerLists = mode === 'layer' ? (key.lists ?? []) : undefined;
+  const primary = { account, region, ...key, hasSeparateAliases, unrecorded, layerLists };
   const replicas = (key.replicaRegions ?? [])
     .filter((other) => other !== primary.region)
     .map((other) => ({ ...primary, region: other, primaryRegion: primary.region }));

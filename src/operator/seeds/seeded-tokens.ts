@@ -8,6 +8,7 @@ import { ReadWriteLock } from '../../core/tasks/read-write-lock.js';
 import { createToken } from '../token-actions.js';
 import type { DefaultToken, TokenSeedResult } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import type { SeedMode } from '../../protocol/seed-rule.js';
 import { checkPins, type CheckedPins, type PinField, type PinParts } from './token-pins.js';
 
 interface TokenParts extends PinParts {
@@ -74,12 +75,16 @@ export class SeededTokens {
    * @returns undefined if the token does not exist
    * @throws the errors of `checkPins`; KeyspanUsage unless the profile is `softhsm`
    */
-  async check(spec: TokenSpec): Promise<CheckedPins | undefined> {
+  async check(spec: TokenSpec, mode?: SeedMode): Promise<CheckedPins | undefined> {
     this.#requireProfile();
     const token = this.#list().find(({ info }) => info?.label === spec.label);
     if (!token) return undefined;
     const accepts = (field: PinField, pin: string) => this.#hasPin(token, pin, field);
-    return await checkPins(this.#context, spec, { serial: token.serial, accepts });
+    return await checkPins(this.#context, spec, { serial: token.serial, accepts }, mode);
+  }
+
+  has(label: string): boolean {
+    return this.#list().some(({ info }) => info?.label === label);
   }
 
   /**

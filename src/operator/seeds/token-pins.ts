@@ -8,6 +8,7 @@ import {
   chooseStep,
   seedMemorySchema,
   toMemory,
+  type SeedMode,
   type SeedReport,
 } from '../../protocol/seed-rule.js';
 import { changeValue } from '../../store/change.js';
@@ -54,12 +55,14 @@ export async function checkPins(
   { store, sealer }: PinParts,
   spec: TokenSpec,
   { serial, accepts }: ExistingToken,
+  mode: SeedMode | undefined,
 ): Promise<CheckedPins> {
   const path = KEYSPACE.seededToken(spec.label);
   const entry = await store.get(path);
   const record = entry && decodeValue(entry.value, recordSchema);
   const given = new Map(record?.serial === serial ? record.seeded.given : []);
-  const kept = spec.soPin === undefined && given.delete('soPin') ? ['soPin'] : [];
+  const dropsSoPin = spec.soPin === undefined && mode !== 'layer';
+  const kept = dropsSoPin && given.delete('soPin') ? ['soPin'] : [];
   const differing: PinField[] = [];
   for (const field of ['pin', 'soPin'] as const) {
     const pin = spec[field];

@@ -17,6 +17,7 @@ import { PROXY_ACTIONS, XKS_ACTIONS } from './xks-actions.js';
 import { KEY_ACTIONS, type KeyTrouble } from './key-actions.js';
 import type { KeyStoreSummary } from './key-stores.js';
 import { CONSOLE_ACTIONS } from './console-actions.js';
+import { SEED_MODES } from '../seed-rule.js';
 import { tokenSpecs } from './token-specs.js';
 import { type TracedCall, type TracePage } from './pkcs11-trace.js';
 import { RECORD_ACTIONS } from './record.js';
@@ -253,7 +254,7 @@ export interface SeedResult {
   readonly tokens?: TokenSeedResult;
   /** what the seed has changed, and what is probably a mistake in it, one line for each */
   readonly warning?: string;
-  /** the lines of `warning` that say that a policy or another part of the seed has no effect */
+  /** the lines of `warning` that say that a policy is gone, or that a part has no effect */
   readonly policyWarnings?: readonly string[];
 }
 
@@ -304,7 +305,7 @@ export const OPERATOR_ACTIONS = {
     >(),
   ),
   /** creates everything in a seed that is missing */
-  Seed: action(object({ path }), returns<SeedResult>()),
+  Seed: action(object({ path, mode: optional(oneOf(...SEED_MODES)) }), returns<SeedResult>()),
   /** copies an ephemeral installation into a new home, for an inner run */
   HomeCopy: action(object({ to: path }), returns()),
   HsmStart: action(hsm, returns<HsmStatus>(), { console: 'button' }),

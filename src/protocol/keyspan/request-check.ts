@@ -4,6 +4,7 @@ import type { AuthenticationFault } from '../aws/credential-advice.js';
 import type { AwsRuleKind } from '../rules/aws-rule.js';
 import type { AwsRuleId } from '../rules/aws-rules.js';
 import type { FIPS_RULES } from '../rules/call-rules.js';
+import type { SEED_RULES } from '../rules/check-rules.js';
 import type { Finding } from './pkcs11-trace.js';
 
 export interface CheckedRequest {
@@ -20,7 +21,7 @@ export interface CheckedRequest {
 }
 
 export interface RequestFinding extends Omit<Finding, 'rule' | 'kind' | 'firstCall'> {
-  readonly rule: AwsRuleId | keyof typeof FIPS_RULES;
+  readonly rule: AwsRuleId | keyof typeof FIPS_RULES | keyof typeof SEED_RULES;
   readonly kind: AwsRuleKind | Finding['kind'];
   /** the subject without the ids that Keyspan has chosen, if it has any */
   readonly stableSubject?: string | undefined;

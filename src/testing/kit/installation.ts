@@ -4,7 +4,6 @@ import { resolve } from 'node:path';
 import { readVariable } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
 import { noteGap } from '../../home/run-state/run-folder.js';
-import { addSeedAndTokens } from '../../installation/joining.js';
 import { findEphemeral, planNesting } from '../../installation/nested-runs/nesting.js';
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
@@ -14,9 +13,9 @@ import {
   readOuterCommands,
   type OuterCommands,
 } from '../../installation/nested-runs/outer-commands.js';
-import { Keyspan } from '../keyspan.js';
+import type { Keyspan } from '../keyspan.js';
 import { hasTokens } from '../seed-content.js';
-import { joinKeyspan, startNested } from '../start.js';
+import { connectWithSeed, joinKeyspan, startNested } from '../start.js';
 import { listInputFiles, listNamedFiles } from './input-files.js';
 import { shareInstallation } from './sharing.js';
 
@@ -67,6 +66,5 @@ async function join(
   const profile = (await hasTokens(options.seed)) && { pkcs11Profile: 'softhsm' };
   const nesting = await planNesting({ ...profile, ...options }, outerCommands, { kind: 'kit' });
   if (!nesting.joins) return undefined;
-  await addSeedAndTokens(nesting.joins, nesting.options);
-  return await Keyspan.at(nesting.joins.home);
+  return await connectWithSeed(nesting.joins, nesting.options);
 }

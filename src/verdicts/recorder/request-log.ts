@@ -11,6 +11,7 @@ import { FindingList } from '../../pkcs11/check/finding-list.js';
 import { lacksValidSignature } from '../../protocol/aws/credential-advice.js';
 import { AWS_RULES } from '../../protocol/rules/aws-rules.js';
 import { FIPS_RULES } from '../../protocol/rules/call-rules.js';
+import { SEED_RULES } from '../../protocol/rules/check-rules.js';
 import type { Denial } from '../../protocol/keyspan/denial.js';
 import type { CheckTarget } from '../../protocol/keyspan/pkcs11-trace.js';
 import { OTHERS, OWN_PROGRAM, UNKNOWN_CALLER, type Gap } from '../../protocol/keyspan/record.js';
@@ -40,7 +41,7 @@ import { findUncertainties } from './request-rules.js';
 import { findSocketOwner } from './socket-owner.js';
 
 /** The requests of HSM users can also break the rules of FIPS mode. */
-const REQUEST_RULES = { ...AWS_RULES, ...FIPS_RULES };
+const REQUEST_RULES = { ...AWS_RULES, ...FIPS_RULES, ...SEED_RULES };
 
 /** The actions that change what no snapshot restores. */
 const LASTING = /^cloudhsm:(?!Describe|Get|List)|^kms:\w+CustomKeyStore$/;

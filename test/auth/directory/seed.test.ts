@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { PermissiveKeys, CallerKeys } from '../../../src/auth/callers/caller-keys.js';
-import { seedPrincipals, type PrincipalSeed } from '../../../src/auth/directory/seed.js';
+import type { PrincipalSeed } from '../../../src/auth/directory/principal-seed.js';
+import { seedPrincipals } from '../../../src/auth/directory/seed.js';
 import {
   ACCOUNT,
   iamPrincipal,

@@ -6,7 +6,9 @@ import type { KmsKeyId } from '../../../src/core/ids.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import type { SeededKey } from '../../../src/operator/seeds/key-schema.js';
 import type { Seed } from '../../../src/operator/seeds/seed-file.js';
-import { applySeed, type SeedTarget } from '../../../src/operator/seeds/apply-seed.js';
+import { applySeed } from '../../../src/operator/seeds/apply-seed.js';
+import type { SeedTarget } from '../../../src/operator/seeds/seed-target.js';
+import { MemoryStore } from '../../../src/store/memory.js';
 import type { Directory } from '../../../src/auth/directory/directory.js';
 import {
   ACCOUNT,
@@ -41,6 +43,7 @@ type Kms = SeedTarget['served']['kms'];
 /** A seed target with this KMS, and without principals unless given. */
 const buildTarget = (kms: Kms, changes: Partial<SeedTarget> = {}): SeedTarget => ({
   served: { kms, callers: { directory: undefined as unknown as Directory } },
+  store: new MemoryStore(),
   tokens: { apply: () => Promise.reject(new Error('no token is wanted')) },
   own: { account: ACCOUNT, region: REGION },
   config: { account: OTHER_ACCOUNT, region: 'us-east-1' },

@@ -1,5 +1,7 @@
 // One rule binds the policies and grants of a seed to users and roles.
 import { describe, expect, test } from 'vitest';
+import { KEYSPACE } from '../../../src/store/keyspace.js';
+import { readAll } from '../../../src/store/scan.js';
 import type { KmsKeyId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { decodeGrant } from '../../../src/aws/kms/records/grant-records.js';
@@ -66,9 +68,14 @@ async function recreateBob({ iam }: SeededHome): Promise<void> {
 }
 
 async function expectNoCommit(home: SeededHome, seed: object): Promise<void> {
-  const revision = await home.revision();
+  // a seed that no longer lists a user updates its records of entries
+  const listRevisions = async () =>
+    (await readAll(home.iam.store, ''))
+      .filter(({ key }) => !key.startsWith(KEYSPACE.seededEntries))
+      .map(({ key, modRevision }) => [key, modRevision]);
+  const before = await listRevisions();
   expect(await home.apply(seed)).not.toContain('The seed has changed');
-  expect(await home.revision()).toBe(revision);
+  expect(await listRevisions()).toEqual(before);
 }
 
 describe.each<[string, Place]>(Object.entries(PLACES))('a seeded %s', (_name, place) => {

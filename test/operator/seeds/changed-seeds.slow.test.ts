@@ -106,8 +106,9 @@ test('a stored home remembers what its seed gave', MANY_STEPS, async () => {
     accounts: { '123456789012': { accessKeys: [], users: [{ name: 'alice' }] } },
     buckets: [{ name: 'letters' }],
   });
-  expect(told).not.toContain('Warning');
-  const fields = told.match(/(?<=[:,] )[a-zA-Z]+(?=[.,\n])/g)?.sort();
+  const [changes = '', ...warnings] = told.split('Warning');
+  expect(warnings).toEqual([expect.stringContaining('until you delete it: token/app\n')]);
+  const fields = changes.match(/(?<=[:,] )[a-zA-Z]+(?=[.,\n])/g)?.sort();
   expect(fields?.join(' ')).toBe(
     'accessKeys accessKeys aliases description enabled grants grants tags versioning',
   );

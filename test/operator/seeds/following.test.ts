@@ -81,6 +81,27 @@ describe('an alias', () => {
   );
 });
 
+test('an edit takes effect although the name has a dot', async () => {
+  const toSeed = (value: string, operation: string) => {
+    const tags = { 'app.kubernetes.io/name': value, [`${value}.example.com`]: '' };
+    const grants = [{ grantee: iamPrincipal('user/jane.doe').arn, operations: [operation] }];
+    return { ...withKey({ tags, grants }), buckets: [{ name: 'letters', tags }] };
+  };
+  await using edited = await SeededHome.open(toSeed('first', 'Decrypt'), toSeed('next', 'Encrypt'));
+  await using fresh = await SeededHome.open(toSeed('next', 'Encrypt'));
+  expect(await edited.describe()).toEqual(await fresh.describe());
+});
+
+test('a public policy from the API keeps working when the seed loses its own', async () => {
+  const toPolicy = (folder: string): string =>
+    makePolicy({ ...allow('*', 's3:GetObject'), Resource: `arn:aws:s3:::site/${folder}/*` });
+  await using home = await SeededHome.open({ buckets: [{ name: 'site', policy: toPolicy('a') }] });
+  await home.changeBucket('site', () => ({ policy: toPolicy('own') }));
+  const before = await home.describe();
+  expect(await home.apply({ buckets: [{ name: 'site' }] })).toBe('');
+  expect(await home.describe()).toEqual(before);
+});
+
 describe('a key', () => {
   test('that is pending deletion follows only once that is cancelled', async () => {
     await using home = await SeededHome.open(withKey({ enabled: false }));

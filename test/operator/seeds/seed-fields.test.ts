@@ -162,7 +162,10 @@ const FOLLOWING: Record<string, Row & { readonly byUser: UserChange }> = {
   },
   'buckets.0.policy': {
     next: bucketPolicy(arn('root')),
-    byUser: changeBucket(() => ({ policy: bucketPolicy('*').replace('Get', 'Put') })),
+    byUser: changeBucket(() => ({
+      policy: bucketPolicy('*').replace('Get', 'Put'),
+      publicAccessBlock: undefined,
+    })),
   },
   'buckets.0.tags': {
     next: { team: 'second', added: '' },
@@ -321,6 +324,54 @@ test.each(Object.entries(REFUSED))(
   },
 );
 
+describe('a layer', () => {
+  const ALL = Object.entries({ ...FOLLOWING, ...MATCHING });
+  const OPTIONAL = [
+    ...ALL.filter(([path, row]) => !row.isRequired && !path.includes('.grants.0.')),
+    ...[`${A}.organization`, `${A}.accessKeys`, 'keys.0.replicas', 'keys.0.materials'].map(
+      (path): [string, Row] => [path, { next: undefined }],
+    ),
+  ];
+
+  test.each(OPTIONAL)('without %s changes nothing, not even the record', async (path, row) => {
+    const { first, without } = buildSeeds(path, row);
+    await using home = await SeededHome.open(first);
+    const revision = await home.revision();
+    expect(await home.apply(without, 'layer')).not.toMatch(/has changed|keeps|replaces/);
+    expect(await home.revision()).toBe(revision);
+  });
+
+  test.each(ALL)("sets %s, until the home's own seed comes again", async (path, row) => {
+    const { first, edited } = buildSeeds(path, row);
+    await using home = await SeededHome.open(first);
+    const before = await home.describe();
+    const told = await home.apply(edited, 'layer');
+    expect(await home.describe()).toEqual(await describeNew(edited));
+    const isPolicy = /\.(?:policy|policies|attached|boundary|trust)$/.test(path);
+    expect(told.includes('this seed replaces'), told).toBe(isPolicy);
+    expect(await home.apply(first)).not.toContain('this seed replaces');
+    expect(await home.describe()).toEqual(before);
+  });
+
+  test.each([
+    ['keys.0.aliases', []],
+    ['keys.0.grants', []],
+    ['keys.0.tags', {}],
+    ['buckets.0.tags', {}],
+    [`${A}.accessKeys`, []],
+    [`${A}.users.0.accessKeys`, []],
+    [`${A}.users.0.groups`, []],
+    [`${A}.users.0.tags`, {}],
+    [`${A}.groups.0.attached`, []],
+    [`${A}.roles.0.policies`, {}],
+  ])('with an empty %s withdraws what seeds gave', async (path, empty) => {
+    const emptied = editSeed(SEED, path, empty);
+    await using home = await SeededHome.open(SEED);
+    expect(await home.apply(emptied, 'layer')).toContain('The seed has changed');
+    expect(await home.describe()).toEqual(await describeNew(emptied));
+  });
+});
+
 describe('nothing is deleted', () => {
   test.each(Object.entries(NAMING))('by an edit of %s', async (path, row) => {
     const { first, edited } = buildSeeds(path, row);
@@ -331,9 +382,9 @@ describe('nothing is deleted', () => {
 
   test.each(LISTS)('by a seed without %s', async (path) => {
     await using home = await SeededHome.open(SEED);
-    const revision = await home.revision();
-    await home.apply(editSeed(SEED, path, undefined));
-    expect(await home.revision()).toBe(revision);
+    const before = await home.describe();
+    expect(await home.apply(editSeed(SEED, path, undefined))).toContain('no longer in the seed');
+    expect(await home.describe()).toEqual(before);
   });
 
   test.each([

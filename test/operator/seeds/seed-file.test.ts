@@ -82,6 +82,7 @@ keys:
           region: 'eu-west-1',
           materials: [Buffer.alloc(32), MATERIAL],
           isEnabled: false,
+          lists: ['tags', 'aliases', 'grants'],
           rotationDays: 90,
           aliases: ['alias/letters'],
           grants: [
@@ -136,6 +137,7 @@ keys:
     expect(await first(seedWithKey({ id: MRK, replicas: ['eu-west-1'] }))).toEqual({
       id: MRK,
       replicaRegions: ['eu-west-1'],
+      lists: ['replicas'],
       materials: [],
       aliases: [],
       grants: [],

@@ -1,7 +1,9 @@
 import { systemClock } from '../../../src/core/clock.js';
 import { BucketRecords } from '../../../src/aws/s3/records/buckets.js';
 import type { BucketRecord } from '../../../src/aws/s3/records/schemas.js';
-import { applySeed, type SeedTarget } from '../../../src/operator/seeds/apply-seed.js';
+import { applySeed } from '../../../src/operator/seeds/apply-seed.js';
+import type { SeedTarget } from '../../../src/operator/seeds/seed-target.js';
+import type { SeedMode } from '../../../src/protocol/seed-rule.js';
 import { parseSeed } from '../../../src/operator/seeds/seed-file.js';
 import { ACCOUNT, inRegion, KmsFixture, REGION, ROOT } from '../kms/kms-fixture.js';
 import { silentLog } from '../silent-log.js';
@@ -76,7 +78,7 @@ export class SeededHome implements AsyncDisposable {
   }
 
   /** @returns what the user is told */
-  async apply(seed: object): Promise<string> {
+  async apply(seed: object, mode?: SeedMode): Promise<string> {
     const { directory } = this.iam;
     const context = { buckets: this.buckets, identities: directory, simulated: () => 0 };
     const own = { account: ACCOUNT, region: REGION };
@@ -87,15 +89,21 @@ export class SeededHome implements AsyncDisposable {
         callers: { directory },
         s3: { load: async () => ({ context }) },
       },
-      tokens: { apply: noTokens, check: noTokens },
+      store: this.iam.store,
+      tokens: { apply: noTokens, check: noTokens, has: () => false },
       own,
       config: own,
       clock: systemClock(),
       signal: new AbortController().signal,
       log: silentLog(),
-      events: { operatorEvent: () => undefined, seedCheckEvent: () => undefined },
+      events: {
+        operatorEvent: () => undefined,
+        seedCheckEvent: () => undefined,
+        breachEvent: () => undefined,
+      },
     };
-    return (await applySeed(await parseSeed(JSON.stringify(seed)), target)).warning ?? '';
+    const parsed = await parseSeed(JSON.stringify(seed));
+    return (await applySeed({ ...parsed, mode }, target)).warning ?? '';
   }
 
   async revision(): Promise<number> {

@@ -46,6 +46,8 @@ export interface KeySeed {
   /** why the key must not be created. One that exists is still accepted */
   readonly objection?: string | undefined;
   readonly unrecorded?: UnrecordedChoice | undefined;
+  /** present for a key of a layer: the collections that it writes out */
+  readonly layerLists?: readonly string[] | undefined;
   /** other parameters of CreateKey */
   readonly params: Pick<
     KmsParams<'CreateKey'>,

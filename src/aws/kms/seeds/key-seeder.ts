@@ -3,8 +3,10 @@ import { rootArn } from '../../../core/arn.js';
 import type { Call } from '../../../core/call.js';
 import { monotonic } from '../../../core/clock.js';
 import { parsePrincipal } from '../../../auth/principal.js';
+import { isPendingDeletion } from '../records/records.js';
 import type { KmsCaller, KmsContext, KmsRequest, KmsResponse } from '../requests/request.js';
 import { seedConflict, type KeySeed } from './key-seed.js';
+import { locateKey, type KeyEntry } from './layered-key.js';
 import { explainSize } from './seed-creation.js';
 import { FreedAliases, planKey, type KeyPlan } from './seed-plan.js';
 import { listRebindings, type BoundSeed } from './seed-rebinding.js';
@@ -39,6 +41,23 @@ export class KeySeeder {
   constructor(kms: KmsContext, paths: RequestPaths) {
     this.#kms = kms;
     this.#paths = paths;
+  }
+
+  /** @see locateKey */
+  locateKey<E extends KeyEntry>(entry: E, usual: Pick<KeySeed, 'account' | 'region'>): E {
+    return locateKey(this.#kms, entry, usual);
+  }
+
+  /** @returns undefined if the key is gone, or pending deletion */
+  listAliases({
+    account,
+    region,
+    id,
+  }: Pick<KeySeed, 'account' | 'region' | 'id'>): string[] | undefined {
+    const { records } = this.#kms;
+    const key = records.key(account, region, id);
+    if (!key || isPendingDeletion(key)) return undefined;
+    return records.findAliases(key).map(({ name }) => name);
   }
 
   /** @see planKey */

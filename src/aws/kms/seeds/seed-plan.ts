@@ -6,6 +6,7 @@ import { LIMITS } from '../../../core/limits.js';
 import {
   followSeed,
   rememberFollowed,
+  replacesPolicy,
   type SeedChange,
   type SeedReport,
 } from '../../../protocol/seed-rule.js';
@@ -73,13 +74,22 @@ function planChanges(
   const request = requestCreation(seed, call);
   const { names } = buildKeyChange({ kms, request, seed, key, comparison }, changes, memory);
   const kept = listNames(withdrawn.filter(({ field }) => LASTING.has(field)));
-  const report = { entry, changed: names, undecided, kept };
+  const replacedPolicies = replacesPolicy(comparison, following)
+    ? [namePolicy(kms, key, seed)]
+    : [];
+  const report = { entry, changed: names, undecided, kept, replacedPolicies };
   return { seed, isSettled: false, report, newAliases, withdrawnAliases };
 }
 
 /** The key, as a seed's report names it. */
 export const nameEntry = ({ id, region, primaryRegion }: KeySeed): string =>
   primaryRegion ? `key/${id} in ${region}` : `key/${id}`;
+
+/** A baseline has this name, so it prefers an alias, which is the same in each run. */
+function namePolicy({ records }: KmsContext, key: StoredKey, seed: KeySeed): string {
+  const name = seed.aliases[0] ?? records.findAliases(key)[0]?.name ?? `key/${key.id}`;
+  return `the key policy of ${name}${seed.primaryRegion ? ` in ${seed.region}` : ''}`;
+}
 
 const listNames = (changes: readonly SeedChange[]): string[] => changes.map(({ name }) => name);
 

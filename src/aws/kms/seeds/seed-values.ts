@@ -108,7 +108,7 @@ export function compareWithSeed(kms: KmsContext, key: StoredKey, seed: KeySeed):
   const wanted = listWanted(seed, materials);
   const current = listCurrent(kms, seed, { key, last: key.seeded?.given ?? wanted });
   const memory = key.seeded ?? migrateMemory(key, wanted, current);
-  return { memory, wanted, current, unrecorded: seed.unrecorded };
+  return { memory, wanted, current, unrecorded: seed.unrecorded, layerLists: seed.layerLists };
 }
 
 /** Versions 6 and 7 of a key's record remember the seed's policy, and nothing else. */

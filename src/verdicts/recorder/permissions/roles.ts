@@ -1,7 +1,7 @@
 import type { Events } from '../../../audit/events.js';
 import type { Callers } from '../../../auth/callers.js';
 import { KIT_ID } from '../../../auth/callers/role-keys.js';
-import { seedPrincipals, TRUSTS_NOBODY } from '../../../auth/directory/seed.js';
+import { seedPrincipals } from '../../../auth/directory/seed.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import { actingAs, parsePrincipal, type Principal } from '../../../auth/principal.js';
 import { checkUnsentPolicy } from '../../../auth/rules/identity-policies.js';
@@ -113,7 +113,7 @@ export class Roles {
 
   async #createLearner(): Promise<string> {
     const { callers, account, simulated } = this.#parts;
-    const roles = [{ account, name: LEARNER, trust: TRUSTS_NOBODY }];
+    const roles = [{ account, name: LEARNER }];
     await seedPrincipals(callers.directory, { roles }, Math.floor(simulated() / 1_000));
     return `role/${LEARNER}`;
   }
