@@ -9,7 +9,6 @@ import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, readLastStart, saveLastStart } from '../settings/last-start.js';
 import { warnOfMisspelledVariables } from '../settings/variables.js';
-import type { Seed } from '../operator/seeds/seed-file.js';
 import { decodeLocation, LOCATION_KEY } from '../store/location.js';
 import { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
@@ -84,13 +83,13 @@ async function checkStore(store: Store, config: DaemonConfig): Promise<void> {
 /** Adds the profile that a seed's tokens select, and the etcd that the home remembers. */
 async function completeConfig(
   config: DaemonConfig,
-  { local, seed }: { local: Store; seed: Seed | undefined },
+  { local, seedHasTokens }: { local: Store; seedHasTokens: boolean },
 ): Promise<DaemonConfig> {
   const location = decodeLocation(await local.get(LOCATION_KEY));
   return {
     ...config,
     ...(location && { store: location.url }),
-    ...(seed?.tokens?.length && { pkcs11Profile: 'softhsm' }),
+    ...(seedHasTokens && { pkcs11Profile: 'softhsm' }),
   };
 }
 
@@ -144,8 +143,7 @@ export async function startDaemon(
   const recoveryChanges: string[] = [];
   try {
     if ('error' in parts) throw parts.error;
-    const { key, store, local, applied } = parts;
-    const seed = config.postponesSeed ? undefined : parts.seed;
+    const { key, store, local, seed, applied } = parts;
     await checkStore(store, config);
     setAwsPartition(await readAwsPartition(store, config.region));
     const sealer = new Sealer(key);
@@ -183,8 +181,7 @@ export async function startDaemon(
     };
     const services = store.isShared ? undefined : await startServices(context, seed);
     const { status, seedWarning } =
-      services ??
-      (await (await import('./machines/startup.js')).startMachine(context, { ...parts, seed }));
+      services ?? (await (await import('./machines/startup.js')).startMachine(context, parts));
     await rememberStart(config, status);
     state = 'READY';
     seeding.abort();

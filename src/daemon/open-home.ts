@@ -15,6 +15,7 @@ import { isHomeInPlace } from '../core/files/home-guard.js';
 import { isMissing } from '../core/files/file-identity.js';
 import { nameVariable } from '../settings/settings.js';
 import { invalidAccount, type DaemonConfig } from './config.js';
+import { wipe } from '../core/bytes.js';
 import type { Seed } from '../operator/seeds/seed-file.js';
 import { openGroupFolder, removeGroupFolder } from './pkcs11/group-socket.js';
 import { locatePkcs11Port } from './pkcs11/port.js';
@@ -30,9 +31,16 @@ interface Stores {
   readonly applied: AppliedLogs | undefined;
 }
 
+interface StartSeed {
+  /** undefined if there is none to apply during the start */
+  readonly seed: Seed | undefined;
+  /** also true for a postponed seed, whose tokens select the profile all the same */
+  readonly seedHasTokens: boolean;
+}
+
 /** The result of opening a home (its parts or an error), and the functions that close it. */
 export interface OpenedHome {
-  readonly parts: (Stores & { readonly seed: Seed | undefined }) | { readonly error: unknown };
+  readonly parts: (Stores & StartSeed) | { readonly error: unknown };
   readonly cleanup: Cleanup;
 }
 
@@ -51,10 +59,17 @@ export async function openHome(config: DaemonConfig): Promise<OpenedHome> {
     const opened = await open(config, cleanup);
     cleanup.defer(() => removeGroupFolder(config.home));
     openGroupFolder(config);
-    return { parts: { ...opened, seed }, cleanup };
+    return { parts: { ...opened, ...toStartSeed(seed, config) }, cleanup };
   } catch (error) {
     return { parts: { error }, cleanup };
   }
+}
+
+function toStartSeed(seed: Seed | undefined, { postponesSeed }: DaemonConfig): StartSeed {
+  const seedHasTokens = (seed?.tokens?.length ?? 0) > 0;
+  if (!postponesSeed) return { seed, seedHasTokens };
+  for (const { materials } of seed?.keys ?? []) wipe(...materials);
+  return { seed: undefined, seedHasTokens };
 }
 
 /** Reads the seed, if there is one, and checks that tokens can be served if any are needed. */

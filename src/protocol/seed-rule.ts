@@ -116,7 +116,7 @@ export function followSeed(comparison: Comparison): Following {
   return { changes: [...withdraw, ...set], undecided };
 }
 
-/** Whether the changes take away a policy that an earlier seed gave, and that the home still has. */
+/** Whether the changes take away a policy that a seed gave, and that the home still has. */
 export function replacesPolicy({ memory, current }: Comparison, { changes }: Following): boolean {
   const last = new Map(memory.given).get('policy');
   const isInEffect = last !== undefined && agree(last, current.get('policy'));

@@ -38,15 +38,14 @@ function shorten(lines: readonly string[]): string[] {
 const formatEntry = ({ entry, names }: FoundEntry): string =>
   names.length > 0 ? `${entry} (${names.join(', ')})` : entry;
 
+const LEFT_OVER = 'this is no longer in the seed, but works until you delete it';
+
 /** No line is left out, because a later application would not repeat it. */
 export const describeEntries = ({ recreated, leftOver }: EntryChanges): string[] => [
   ...recreated.map(
     (entry) => line`The seed has created a deleted entry again: ${formatEntry(entry)}`,
   ),
-  ...leftOver.map(
-    (entry) =>
-      line`Warning: this is no longer in the seed, but works until you delete it: ${formatEntry(entry)}`,
-  ),
+  ...leftOver.map((entry) => line`Warning: ${LEFT_OVER}: ${formatEntry(entry)}`),
 ];
 
 export const warnOfReplacedPolicies = (policies: readonly string[]): string[] =>

@@ -123,7 +123,7 @@ const listCollections = ({ tags, policy }: SeededBucket): string[] => [
   ...(policy ? ['publicAccess'] : []),
 ];
 
-/** Block Public Access returns only if the public policy goes, so one from the API keeps working. */
+/** Block Public Access returns only if the public policy goes. One from the API keeps working. */
 function sparePublicAccess(changes: readonly SeedChange[]): readonly SeedChange[] {
   if (changes.some(({ name }) => name === 'policy')) return changes;
   return changes.filter(({ name, step }) => name !== 'publicAccess' || step === 'set');

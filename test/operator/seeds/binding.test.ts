@@ -1,6 +1,5 @@
 // One rule binds the policies and grants of a seed to users and roles.
 import { describe, expect, test } from 'vitest';
-import { KEYSPACE } from '../../../src/store/keyspace.js';
 import { readAll } from '../../../src/store/scan.js';
 import type { KmsKeyId } from '../../../src/core/ids.js';
 import { KEYSPACE } from '../../../src/store/keyspace.js';
