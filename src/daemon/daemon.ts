@@ -9,7 +9,6 @@ import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 import type { Leniencies } from '../protocol/keyspan/request-check.js';
 import { describeStart, readLastStart, saveLastStart } from '../settings/last-start.js';
 import { warnOfMisspelledVariables } from '../settings/variables.js';
-import type { Seed } from '../operator/seeds/seed-file.js';
 import { decodeLocation, LOCATION_KEY } from '../store/location.js';
 import { Sealer } from '../store/sealed.js';
 import type { Store } from '../store/store.js';
@@ -84,13 +83,13 @@ async function checkStore(store: Store, config: DaemonConfig): Promise<void> {
 /** Adds the profile that a seed's tokens select, and the etcd that the home remembers. */
 async function completeConfig(
   config: DaemonConfig,
-  { local, seed }: { local: Store; seed: Seed | undefined },
+  { local, seedHasTokens }: { local: Store; seedHasTokens: boolean },
 ): Promise<DaemonConfig> {
   const location = decodeLocation(await local.get(LOCATION_KEY));
   return {
     ...config,
     ...(location && { store: location.url }),
-    ...(seed?.tokens?.length && { pkcs11Profile: 'softhsm' }),
+    ...(seedHasTokens && { pkcs11Profile: 'softhsm' }),
   };
 }
 
