@@ -3,7 +3,7 @@
 import { runEntryPoint } from '../core/packaging/entry-point.js';
 import { readVersion } from '../core/package-file.js';
 import { cacheCompiledCode } from '../core/packaging/code-cache.js';
-import { restoreCallerVariables } from '../core/packaging/distribution.js';
+import { restoreCallerVariables } from '../core/processes/distribution.js';
 
 async function main(args: readonly string[]): Promise<number> {
   if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {

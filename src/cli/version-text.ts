@@ -1,6 +1,6 @@
 import { currentPlatform } from '../native-files/platform.js';
 import { packageFile, readVersion } from '../core/package-file.js';
-import { findDistributionKind, type DistributionKind } from '../core/packaging/distribution.js';
+import { findDistributionKind, type DistributionKind } from '../core/processes/distribution.js';
 import { line } from '../core/text/printable-text.js';
 
 const TITLES: Readonly<Record<DistributionKind, string>> = {

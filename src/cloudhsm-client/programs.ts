@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { isKeyspanError } from '../core/errors.js';
 import { provideArtifact } from '../native-files/lookup.js';
 import { packageFile } from '../core/package-file.js';
-import { ownNode } from '../core/packaging/distribution.js';
+import { ownNode } from '../core/processes/distribution.js';
 import { quoteForScript } from '../core/text/shell-words.js';
 import { COMPONENTS } from './components.js';
 import type { InstallOptions } from './install-options.js';

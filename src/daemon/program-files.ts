@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { tryOr } from '../core/fallback.js';
 import { packageFile } from '../core/package-file.js';
-import { ownNode } from '../core/packaging/distribution.js';
+import { ownNode } from '../core/processes/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
 
 const MISSING = 'missing';

@@ -15,7 +15,7 @@ import type { HomeLock } from '../home/home-lock.js';
 import { MEMORY_KILL } from '../home/killed-daemon.js';
 import { hasKilledSince, readMemoryKills } from '../core/processes/memory-kills.js';
 import { LIMITS } from '../core/limits.js';
-import { ownNode } from '../core/packaging/distribution.js';
+import { ownNode } from '../core/processes/distribution.js';
 import type { StatusDocument } from '../protocol/keyspan/operator.js';
 import { formatClosingLine, type Leniencies } from '../protocol/keyspan/request-check.js';
 import { FLAGS, formatFlag, type DaemonOptions } from '../settings/flags.js';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, dirname, join, sep } from 'node:path';
 import { packageFile } from '../core/package-file.js';
 import { isOnPath, readVariable, type Environment } from '../core/processes/environment.js';
-import { commandFile, isArchive } from '../core/packaging/distribution.js';
+import { commandFile, isArchive } from '../core/processes/distribution.js';
 import { quoteWord } from '../core/text/shell-words.js';
 
 const PROGRAM = 'keyspan';

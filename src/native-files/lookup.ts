@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { errorWithRemedy } from '../core/errors/remedy.js';
 import { packageFile, readVersion } from '../core/package-file.js';
-import { isArchive } from '../core/packaging/distribution.js';
+import { isArchive } from '../core/processes/distribution.js';
 import { readVariable } from '../core/processes/environment.js';
 import { homeDirectory } from '../core/home-paths.js';
 import { ARTIFACTS, MODULE_FOLDER, type Artifact, type ArtifactName } from './artifacts.js';

@@ -1,6 +1,6 @@
 import type { CommitPart } from '../core/commit.js';
 import type { Deadline } from '../core/deadline.js';
-import type { DiskHealth } from './disk-health.js';
+import type { DiskHealth } from '../core/files/disk-health.js';
 
 /**
  * A stored entry. Revisions come from a single counter per store: each commit that writes takes a

@@ -16,7 +16,7 @@ import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unava
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
-import type { DiskHealth } from '../store/disk-health.js';
+import type { DiskHealth } from '../core/files/disk-health.js';
 import type { Sender } from '../core/processes/sender.js';
 import type { KmsCaller } from '../aws/kms/requests/request.js';
 import { THROTTLED } from '../aws/kms/requests/vault-errors.js';

@@ -77,7 +77,7 @@ export const PROCESSES: ImportRulesByProcess = {
         `operator/faults operator/snapshots pkcs11 pkcs11/trace pkcs11/check ${AWS_SERVICES}`,
     ),
     websocket: rule(
-      'core protocol auth audit store cluster aws/kms pkcs11/server cluster/users/actions ' +
+      'core protocol auth audit cluster aws/kms pkcs11/server cluster/users/actions ' +
         'operator operator/faults',
       'ws',
     ),

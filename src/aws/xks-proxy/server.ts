@@ -9,7 +9,7 @@ import { pinSecurityLevel } from '../../core/network/tls-security-level.js';
 import { serveFairly } from '../../core/network/fair-http.js';
 import { HTTP_TIMEOUTS } from '../../core/network/http-limits.js';
 import type { Logger } from '../../core/logs/log.js';
-import type { DiskHealth } from '../../store/disk-health.js';
+import type { DiskHealth } from '../../core/files/disk-health.js';
 import { closeHttp, listen, originAt } from '../../core/network/server.js';
 import { TurnScheduler } from '../../core/tasks/turn-scheduler.js';
 import { writeXksBody } from '../../protocol/xks/body.js';

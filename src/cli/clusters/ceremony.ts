@@ -6,7 +6,7 @@ import { packageFile } from '../../core/package-file.js';
 import { isOnPath } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { commandFile } from '../../core/packaging/distribution.js';
+import { commandFile } from '../../core/processes/distribution.js';
 import { awsEnvironment, runChild } from '../../installation/child.js';
 import type { Command } from '../command.js';
 import type { SharedOptions } from '../../terminal/global-options.js';

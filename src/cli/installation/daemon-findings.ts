@@ -44,7 +44,7 @@ function judgeHome(status: InstallationStatus): Finding[] {
 
 function judgeDisk({ home, diskError }: InstallationStatus): Finding[] {
   if (!diskError) return [];
-  const what = line`the disk of ${home} refuses to undo a change, so requests that need the store fail`;
+  const what = line`the disk of ${home} refuses to undo a change, so the store fails`;
   return [wrong(what, 'Repair the disk, or free space on it. Keyspan then recovers by itself.')];
 }
 

@@ -9,7 +9,7 @@ import { findHome } from '../../home/find-home.js';
 import { parseStoreUrl } from '../../core/text/store-url.js';
 import { requireOwnHome } from '../../home/home-owner.js';
 import { callLongRunning } from '../../installation/operator-client.js';
-import { ownNode } from '../../core/packaging/distribution.js';
+import { ownNode } from '../../core/processes/distribution.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions, SharedOptions } from '../../terminal/global-options.js';
 import { clusterOption } from '../shared-options.js';

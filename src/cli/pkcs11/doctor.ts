@@ -4,7 +4,7 @@ import { createConnection } from 'node:net';
 import { splitRemedy } from '../../core/errors/remedy.js';
 import { getSocketPathMaxBytes } from '../../core/network/server.js';
 import { loadAllAlgorithms } from '../../core/packaging/algorithm-packages.js';
-import { isArchive } from '../../core/packaging/distribution.js';
+import { isArchive } from '../../core/processes/distribution.js';
 import { listArchiveDamage, REPAIR_ADVICE } from '../../core/packaging/archive-check.js';
 import { LIMITS } from '../../core/limits.js';
 import { isOnPath, readVariable, type Environment } from '../../core/processes/environment.js';

@@ -8,7 +8,7 @@ import { describeTimeout } from '../../core/limits/timeouts.js';
 import { provideArtifact } from '../../native-files/lookup.js';
 import { packageFile } from '../../core/package-file.js';
 import { OWN_PROGRAM } from '../../protocol/keyspan/record.js';
-import { ownNode } from '../../core/packaging/distribution.js';
+import { ownNode } from '../../core/processes/distribution.js';
 import type {
   ModuleMessage,
   ModuleQuestion,

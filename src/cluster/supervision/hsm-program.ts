@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { packageFile } from '../../core/package-file.js';
-import { ownNode } from '../../core/packaging/distribution.js';
+import { ownNode } from '../../core/processes/distribution.js';
 
 /** False once an upgrade or a move has taken Node.js or the HSMs' code from a running daemon. */
 export const hasHsmProgram = (): boolean =>

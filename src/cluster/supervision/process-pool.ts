@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { HSM_FLAGS } from '../../core/processes/node-flags.js';
 import { packageFile } from '../../core/package-file.js';
 import { findCacheInUse } from '../../core/pkcs11-libraries/module-profile.js';
-import { ownNode } from '../../core/packaging/distribution.js';
+import { ownNode } from '../../core/processes/distribution.js';
 
 /**
  * Prestarted HSM processes that have not received a launch line yet. Starting Node and loading the

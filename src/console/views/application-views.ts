@@ -1,4 +1,4 @@
-import { commandFile, isArchive, ownNode } from '../../core/packaging/distribution.js';
+import { commandFile, isArchive, ownNode } from '../../core/processes/distribution.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { findArtifact, provideArtifact } from '../../native-files/lookup.js';
 import type {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { packageFile } from '../package-file.js';
-import { isArchive } from './distribution.js';
+import { isArchive } from '../processes/distribution.js';
 
 /** A file in the archive's top folder, in the format of `sha256sum`. */
 export const CHECKSUMS_FILE = 'SHA256SUMS';

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import { cacheDirectory } from '../home-paths.js';
 import { packageFile } from '../package-file.js';
-import { ownNode } from '../packaging/distribution.js';
+import { ownNode } from '../processes/distribution.js';
 import { findCacheInUse, findModuleLibrary } from './module-profile.js';
 import type { GcmQuestion } from './module-report.js';
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { errorWithRemedy } from '../errors/remedy.js';
 import { packageFile } from '../package-file.js';
-import { isArchive } from '../packaging/distribution.js';
+import { isArchive } from '../processes/distribution.js';
 import { readVariable } from '../processes/environment.js';
 import { KeyspanError } from '../errors.js';
 import { tryOr } from '../fallback.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../fallback.js';
 import { packageFile } from '../package-file.js';
-import { isArchive } from '../packaging/distribution.js';
+import { isArchive } from '../processes/distribution.js';
 import { cacheDirectory } from '../home-paths.js';
 
 /**

@@ -1,6 +1,6 @@
 import { LIMITS } from '../limits.js';
 import { packageFile } from '../package-file.js';
-import { ownNode } from '../packaging/distribution.js';
+import { ownNode } from '../processes/distribution.js';
 import { parseInputJson } from './input-json.js';
 import { positionIn, InputError, NO_BREAK_SPACE, normalizeLineEnds } from './input-text.js';
 import type { YamlOptions } from './yaml-document.js';

@@ -4,7 +4,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath, readVariable } from '../../core/processes/environment.js';
 import type { Home } from '../../core/home-paths.js';
-import { ownNode } from '../../core/packaging/distribution.js';
+import { ownNode } from '../../core/processes/distribution.js';
 import { quoteForScript } from '../../core/text/shell-words.js';
 import { createTemporaryFolder } from '../../home/temporary-folder.js';
 import { applicationSocket, formatSocketAddress } from '../../native-files/client-module.js';

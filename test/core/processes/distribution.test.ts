@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { restoreCallerVariables } from '../../../src/core/packaging/distribution.js';
+import { restoreCallerVariables } from '../../../src/core/processes/distribution.js';
 
 test("the variables that the archive's scripts changed or dropped are restored", () => {
   const env = {
