@@ -49,6 +49,10 @@ export interface SeedReport {
   readonly postponed?: readonly string[];
   /** the policies that it has replaced or removed, such as `the trust policy of role/app` */
   readonly replacedPolicies?: readonly string[];
+  /** the tags and aliases that it has replaced or removed, which a policy's condition may test */
+  readonly replacedLabels?: readonly string[];
+  /** for a key in any region: the entry without the region */
+  readonly primaryEntry?: string;
 }
 
 /**
@@ -116,12 +120,19 @@ export function followSeed(comparison: Comparison): Following {
   return { changes: [...withdraw, ...set], undecided };
 }
 
-/** Whether the changes take away a policy that a seed gave, and that the home still has. */
-export function replacesPolicy({ memory, current }: Comparison, { changes }: Following): boolean {
-  const last = new Map(memory.given).get('policy');
-  const isInEffect = last !== undefined && agree(last, current.get('policy'));
-  return isInEffect && changes.some(({ name }) => name === 'policy');
+/** The changes that take away a value which a seed gave, and which the home still has. */
+function listReplaced({ memory, current }: Comparison, { changes }: Following): SeedChange[] {
+  const given = new Map(memory.given);
+  return changes.filter(({ name }) => given.has(name) && agree(given.get(name), current.get(name)));
 }
+
+export const replacesPolicy = (comparison: Comparison, following: Following): boolean =>
+  listReplaced(comparison, following).some(({ name }) => name === 'policy');
+
+export const listReplacedLabels = (comparison: Comparison, following: Following): string[] =>
+  listReplaced(comparison, following)
+    .filter(({ field }) => field === 'tags' || field === 'aliases')
+    .map(({ name }) => name);
 
 export function splitName(name: string): Pick<SeedChange, 'field' | 'element'> {
   const [field = '', ...rest] = name.split('.');

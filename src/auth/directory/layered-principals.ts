@@ -15,7 +15,7 @@ export function keepOmitted<E extends Seeded, F extends keyof E>(
 }
 
 type Holder = GroupRecord &
-  Partial<Pick<UserRecord, 'boundary' | 'groups'> & Pick<RoleRecord, 'trust'>>;
+  Partial<Pick<UserRecord, 'boundary' | 'groups' | 'tags'> & Pick<RoleRecord, 'trust'>>;
 
 /** Names the policies that applied to a holder before, and no longer do. */
 export function listLostPolicies(directory: Directory, before: Holder, after: Holder): string[] {
@@ -39,6 +39,12 @@ export function listLostPolicies(directory: Directory, before: Holder, after: Ho
     ...(losesTrust ? ['the trust policy'] : []),
   ];
 }
+
+/** Names the tags that a holder had before, and no longer has with that value. */
+export const listLostTags = ({ tags = [] }: Holder, after: Holder): string[] =>
+  tags
+    .filter((tag) => !after.tags?.some(({ key, value }) => key === tag.key && value === tag.value))
+    .map(({ key }) => `tags.${key}`);
 
 const hasPolicies = ({ policies, attached }: GroupRecord): boolean =>
   policies.length + attached.length > 0;

@@ -16,7 +16,7 @@ import {
   rebindPrincipals,
   type ListedPrincipals,
 } from '../policies/seed-binding.js';
-import { isSamePolicy, keepOmitted, listLostPolicies } from './layered-principals.js';
+import { isSamePolicy, keepOmitted, listLostPolicies, listLostTags } from './layered-principals.js';
 import {
   TRUSTS_NOBODY,
   type PrincipalSeed,
@@ -365,7 +365,9 @@ function recordStep<R extends GroupRecord>(
   const replacedPolicies = listLostPolicies(directory, present, record).map(
     (policy) => `${policy} of ${entry}`,
   );
-  return { ...step, report: { entry, changed: listChanged(present, record), replacedPolicies } };
+  const changed = listChanged(present, record);
+  const replacedLabels = listLostTags(present, record);
+  return { ...step, report: { entry, changed, replacedPolicies, replacedLabels } };
 }
 
 function principalRecord(given: SeededPrincipal) {

@@ -4,23 +4,22 @@ import { KeyspanError, isKeyspanError } from '../../core/errors.js';
 import { withKind } from '../../core/errors/detail.js';
 import { line } from '../../core/text/printable-text.js';
 import type { OperatorHandlers } from '../server.js';
-import { readVariable } from '../../core/processes/environment.js';
-import type { Directory } from '../../auth/directory/directory.js';
 import { checkPrincipalSeed, listSeededArns, seedPrincipals } from '../../auth/directory/seed.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
 import type { SeedReport } from '../../protocol/seed-rule.js';
 import type { Seed } from './seed-file.js';
-import type { SeededAccounts } from './account-schema.js';
 import { locateEntries } from './layer.js';
+import { spareOuterRole, warnOfOuterRole } from './outer-role.js';
 import type { SeedTarget } from './seed-target.js';
 import { compareEntries, hasAllEntries, type EntryChanges } from './seeded-entries.js';
 import { atPlace } from './seed-errors.js';
 import {
   describeChanges,
   describeEntries,
+  listReplacedPolicies,
   warnOfDifferences,
-  warnOfReplacedPolicies,
+  warnOfReplacements,
 } from './seed-reports.js';
 import { warnOfAccessKeys, warnOfBreaches, warnOfSeed } from './seed-warnings.js';
 import { planKeys, rebindKeys, seedAliases, seedKeys } from './seeded-keys.js';
@@ -101,7 +100,8 @@ async function describeResult(
 ): Promise<SeedResult> {
   const policyWarnings = [
     ...warnOfDifferences(reports),
-    ...(seed.mode === 'layer' ? reportReplacedPolicies(reports, target) : []),
+    ...(seed.mode === 'layer' ? reportReplacements(reports, entries, target) : []),
+    ...warnOfOuterRole(seed, target.served.callers.directory),
     ...(await reportBreaches(seed, target)),
   ];
   const warning = [
@@ -116,14 +116,19 @@ async function describeResult(
 }
 
 /** @returns the warnings */
-function reportReplacedPolicies(reports: readonly SeedReport[], target: SeedTarget): string[] {
-  const policies = [...new Set(reports.flatMap(({ replacedPolicies = [] }) => replacedPolicies))];
-  // only a run as a role promises that the policies were in effect
-  for (const policy of target.served.callers.directory.isUnderTest ? policies : []) {
+function reportReplacements(
+  reports: readonly SeedReport[],
+  { isOuter }: EntryChanges,
+  { served, events }: SeedTarget,
+): string[] {
+  // tests may replace each other's policies, and only a run as a role promises the outer ones
+  const ofOuterSeed = reports.filter(({ entry, primaryEntry = entry }) => isOuter(primaryEntry));
+  const violated = served.callers.directory.isUnderTest ? listReplacedPolicies(ofOuterSeed) : [];
+  for (const policy of violated) {
     const breach = { rule: 'replaced-policy', subject: `an inner seed replaces ${policy}` };
-    target.events.breachEvent({ breach, action: SEED_ACTION, caller: policy, requestId: '' });
+    events.breachEvent({ breach, action: SEED_ACTION, caller: policy, requestId: '' });
   }
-  return warnOfReplacedPolicies(policies);
+  return warnOfReplacements(reports);
 }
 
 /** @returns the warnings */
@@ -169,17 +174,6 @@ const planAccounts: Planner = async (given, { served, clock }, progress) => {
     progress.reports.push(...(await atPlace('accounts', apply)));
   };
 };
-
-/** An inner installation has copied the role under test, and its own seed must not replace that. */
-function spareOuterRole(accounts: SeededAccounts, directory: Directory): SeededAccounts {
-  const outer = readVariable('KEYSPAN_OUTER_ROLE');
-  const { roles, users } = accounts;
-  return {
-    ...accounts,
-    roles: roles.filter((one) => !outer || directory.role(one.account, one.name)?.arn !== outer),
-    users: users.filter((one) => !outer || directory.user(one.account, one.name)?.arn !== outer),
-  };
-}
 
 const planKeysAndAliases: Planner = async (seed, { served, own, config, signal }, progress) => {
   if (seed.keys.length > 0 && !own) {

@@ -5,9 +5,11 @@ import type { EntryChanges, FoundEntry } from './seeded-entries.js';
 
 const ENTRIES_SHOWN_MAX = 20;
 
-type Kind = Exclude<keyof SeedReport, 'entry' | 'replacedPolicies'>;
+type Kind = Exclude<keyof SeedReport, 'entry' | 'primaryEntry' | 'replacedPolicies'>;
 
 const WORDING: Readonly<Record<Kind, (entry: string, names: string) => string>> = {
+  replacedLabels: (entry, names) =>
+    line`Warning: this seed takes away what a policy may test on ${entry}: ${names}`,
   changed: (entry, names) => line`The seed has changed ${entry}: ${names}`,
   undecided: (entry, names) => line`Warning: ${entry} differs from the seed in: ${names}`,
   kept: (entry, names) => line`Warning: ${entry} keeps what the seed does not list: ${names}`,
@@ -48,8 +50,17 @@ export const describeEntries = ({ recreated, leftOver }: EntryChanges): string[]
   ...leftOver.map((entry) => line`Warning: ${LEFT_OVER}: ${formatEntry(entry)}`),
 ];
 
-export const warnOfReplacedPolicies = (policies: readonly string[]): string[] =>
-  shorten(policies.map((policy) => line`Warning: this seed replaces ${policy}.`));
+export const listReplacedPolicies = (reports: readonly SeedReport[]): string[] => [
+  ...new Set(reports.flatMap(({ replacedPolicies = [] }) => replacedPolicies)),
+];
+
+/** For a layer, each of these may lift a Deny of an earlier seed. */
+export const warnOfReplacements = (reports: readonly SeedReport[]): string[] => [
+  ...shorten(
+    listReplacedPolicies(reports).map((policy) => line`Warning: this seed replaces ${policy}.`),
+  ),
+  ...describe(reports, 'replacedLabels'),
+];
 
 const ROOT_KEYS_ADVICE =
   'To withdraw the access keys of a root, give its account "accessKeys: []".';

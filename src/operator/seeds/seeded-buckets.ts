@@ -8,6 +8,7 @@ import {
   digestPolicy,
   followSeed,
   listTagValues,
+  listReplacedLabels,
   presentIf,
   rememberFollowed,
   rememberUnrecorded,
@@ -188,7 +189,9 @@ function followBucket(
   const { undecided } = following;
   const isReplaced = replacesPolicy(comparison, following);
   const replacedPolicies = isReplaced ? [`the policy of the bucket ${name}`] : [];
-  return { record, report: { entry: `bucket/${name}`, changed, undecided, replacedPolicies } };
+  const replacedLabels = listReplacedLabels(comparison, following);
+  const report = { entry: `bucket/${name}`, changed, undecided, replacedPolicies, replacedLabels };
+  return { record, report };
 }
 
 function rebindPolicy(

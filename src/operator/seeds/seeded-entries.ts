@@ -3,7 +3,7 @@
 import { listRootKeys } from '../../auth/directory/seeded-access-keys.js';
 import type { Write } from '../../core/commit.js';
 import { isTestAccountKeyId, type KmsKeyId } from '../../core/ids.js';
-import { object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
+import { flag, object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
 import { digestValue, splitName } from '../../protocol/seed-rule.js';
 import { divideWrites } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
@@ -22,6 +22,8 @@ const recordSchema = object({
   name: word,
   account: optional(word),
   region: optional(word),
+  /** whether only layers have given the entry */
+  isOfLayer: optional(flag),
 });
 type SeededEntry = Omit<Infer<typeof recordSchema>, 'v'>;
 
@@ -38,6 +40,8 @@ export interface EntryChanges {
   readonly recreated: readonly FoundEntry[];
   /** an earlier seed gave them, and the home's own seed lacks them */
   readonly leftOver: readonly FoundEntry[];
+  /** whether a seed that is no layer has given one of this seed's entries, such as `role/app` */
+  readonly isOuter: (entry: string) => boolean;
 }
 
 /** Whether seeds have given the installation all the entries of this one. */
@@ -65,11 +69,16 @@ export async function compareEntries(
     const isKnown = recorded.has(key) && entry.kind !== 'root';
     if (isKnown && !(await findEntry(entry, target))) deleted.push(entry);
   }
-  const added = [...listed].filter(([key]) => !recorded.has(key));
+  const added = [...listed].filter(
+    ([key]) => !recorded.has(key) || (!isLayer && recorded.get(key)?.isOfLayer),
+  );
+  const outer = [...recorded.values()].filter(({ isOfLayer }) => !isOfLayer);
+  const outerNames = new Set(outer.map(({ kind, name }) => `${kind}/${name}`.toLowerCase()));
   // a layer has read only its own records, so it drops none
   const dropped = [...recorded].filter(([key]) => !listed.has(key));
   return async () => {
     const changes = {
+      isOuter: (entry: string) => outerNames.has(entry.toLowerCase()),
       recreated: await findEntries(deleted, target),
       leftOver: await findEntries(
         dropped.map(([, entry]) => entry),
@@ -80,7 +89,7 @@ export async function compareEntries(
       ...added.map(([key, entry]): Write => ({
         op: 'put',
         key,
-        value: encodeValue(VERSION, entry),
+        value: encodeValue(VERSION, { ...entry, ...(isLayer && { isOfLayer: true }) }),
       })),
       ...dropped.map(([key]): Write => ({ op: 'delete', key })),
     ];

@@ -8,7 +8,7 @@ export const SEED_RULES = {
     kind: 'permission',
     outcome: 'different',
     title: 'a policy that an inner seed replaces',
-    problem: 'A seed inside the command has replaced a policy of an earlier seed',
+    problem: 'A seed inside the command has replaced a policy of the outer seed',
     reason: 'the role was not tested against that policy, which may deny its requests on AWS',
     advice:
       'Omit the field from the inner seed, so that the policy stays. If the test needs another ' +

@@ -120,3 +120,23 @@ test("a test's seed keeps the suite's Deny, and the record of a token's SO PIN",
   await encrypt();
   expect(keyspan.seedWarnings).toEqual([WARNING]);
 });
+
+test("tests may replace each other's policies under --as", MANY_STEPS, async () => {
+  const first = JSON.stringify({ keys: [{ aliases: ['first'], policy: DENYING }] });
+  const script = `${FILES}echo '${first}' > first.json
+${UP} --seed first.json; ${UP} --seed replacing.json; ${LIST_KEYS}`;
+  const { code, stderr } = await runScript(CHECK, { accounts: OUTER.accounts }, script);
+  expect([code, stderr]).toEqual([0, expect.stringContaining(WARNING)]);
+});
+
+test(
+  'an inner run says that it keeps the policies of the role under test',
+  MANY_STEPS,
+  async () => {
+    const own = { accounts: { '123456789012': { roles: [{ name: 'app', policies: {} }] } } };
+    const script = `${FILES}echo '${JSON.stringify(own)}' > own.json
+keyspan run --seed own.json -- sh job`;
+    const { stderr } = await runScript(CHECK, OUTER, script);
+    expect(stderr).toContain("this seed's policies for role/app are not applied");
+  },
+);

@@ -95,3 +95,24 @@ test("an outer command's seed is applied once, so that it does not undo the laye
   await home.apply(outer, 'outer');
   expect(await home.revision()).toBe(revision);
 });
+
+const SECRET = { tags: { class: 'secret' } };
+
+test.each([
+  ['a key', 'tags.class', { keys: [{ aliases: ['orders'], tags: { x: 'y' } }] }],
+  ['a key', 'tags.class', { keys: [{ aliases: ['orders'], tags: { class: 'open' } }] }],
+  ['a key', 'aliases.alias/legacy', { keys: [{ id: KeyId, aliases: ['orders'] }] }],
+  ['a bucket', 'tags.class', { buckets: [{ name: 'letters', tags: {} }] }],
+  ['a role', 'tags.class', inAccount({ roles: [{ name: 'app', tags: {} }] })],
+])('a layer warns if it takes from %s its %s', async (_entry, name, layer) => {
+  const outer = {
+    ...inAccount({ roles: [{ name: 'app', ...SECRET }] }),
+    keys: [{ ...ORDERS, id: KeyId, ...SECRET }],
+    buckets: [{ name: 'letters', ...SECRET }],
+  };
+  await using home = await SeededHome.open(outer);
+  expect(await home.apply(layer, 'layer')).toMatch(new RegExp(`a policy may test on .*: ${name}$`));
+  expect(await home.apply(outer)).not.toContain('a policy may test');
+  const adding = { keys: [{ aliases: ['orders', 'more'], tags: { ...SECRET.tags, x: 'y' } }] };
+  expect(await home.apply(adding, 'layer')).not.toContain('Warning');
+});

@@ -5,6 +5,7 @@ import type { Call } from '../../../core/call.js';
 import { LIMITS } from '../../../core/limits.js';
 import {
   followSeed,
+  listReplacedLabels,
   rememberFollowed,
   replacesPolicy,
   type SeedChange,
@@ -77,7 +78,15 @@ function planChanges(
   const replacedPolicies = replacesPolicy(comparison, following)
     ? [namePolicy(kms, key, seed)]
     : [];
-  const report = { entry, changed: names, undecided, kept, replacedPolicies };
+  const report = {
+    entry,
+    primaryEntry: `key/${seed.id}`,
+    changed: names,
+    undecided,
+    kept,
+    replacedPolicies,
+    replacedLabels: listReplacedLabels(comparison, following),
+  };
   return { seed, isSettled: false, report, newAliases, withdrawnAliases };
 }
 
