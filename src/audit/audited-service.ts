@@ -1,6 +1,7 @@
 import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
+import { getAwsMessage } from '../core/errors/aws-message.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
 import { tryOr } from '../core/fallback.js';
 import { InjectedError } from '../core/faults/application-faults.js';
@@ -179,7 +180,8 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       (isAboutValue(error.code) ? findFileName(params) : undefined) ??
       (error instanceof ExplainedError ? error.reason : undefined) ??
       nameSecretField(error) ??
-      (request && this.#steps.reason?.(error, request))
+      (request && this.#steps.reason?.(error, request)) ??
+      (error.awsMessage === undefined ? undefined : error.message)
     );
   }
 
@@ -240,5 +242,5 @@ const nameSecretField = ({ detail }: KeyspanError): string | undefined =>
     ? `the value at '${detail.field}' is missing or invalid`
     : undefined;
 
-const getSafeMessage = ({ message, detail }: KeyspanError): string =>
-  detail?.kind === 'quotes-secret' ? detail.safeMessage : message;
+const getSafeMessage = (error: KeyspanError): string =>
+  error.detail?.kind === 'quotes-secret' ? error.detail.safeMessage : getAwsMessage(error);

@@ -1,3 +1,4 @@
+import { attachAwsMessage } from '../core/errors/aws-message.js';
 import type { ErrorDetail } from '../core/errors/detail.js';
 import { defineRequestId, setRequestId } from './calls/request-id.js';
 
@@ -18,6 +19,11 @@ export class ServiceError extends Error {
    * @internal
    */
   declare readonly detail?: ErrorDetail;
+  /**
+   * for `awsConfig`
+   * @internal
+   */
+  declare readonly awsMessage?: string;
 
   constructor(code: string, message: string, requestId?: string) {
     super(message);
@@ -56,10 +62,12 @@ export class UnexpectedResponse extends Error {
 
 /** Parses the `{code, message}` of a response. */
 export function readServiceError(value: unknown, requestId?: string): ServiceError {
-  const { code, message } = (value ?? {}) as { code?: unknown; message?: unknown };
-  return new ServiceError(
+  const { code, message, awsMessage } = (value ?? {}) as Record<string, unknown>;
+  const error = new ServiceError(
     typeof code === 'string' ? code : 'InternalFailure',
     typeof message === 'string' ? message : '',
     requestId,
   );
+  attachAwsMessage(error, awsMessage);
+  return error;
 }

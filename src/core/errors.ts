@@ -1,3 +1,4 @@
+import { attachAwsMessage } from './errors/aws-message.js';
 import { attachDetail, type ErrorDetail } from './errors/detail.js';
 import { EC2_ERRORS } from './errors/ec2.js';
 import { TIMEOUT_ADVICE } from './limits/timeouts.js';
@@ -200,6 +201,8 @@ interface KeyspanErrorOptions {
   readonly cause?: unknown;
   /** @internal */
   readonly detail?: ErrorDetail | undefined;
+  /** @internal */
+  readonly awsMessage?: string | undefined;
 }
 
 /**
@@ -211,11 +214,18 @@ export class KeyspanError extends Error {
   readonly code: ErrorCode;
   /** @internal */
   declare readonly detail?: ErrorDetail;
+  /**
+   * What AWS says in place of `message`, if it says less. It may be empty. AWS's APIs send this,
+   * and Keyspan's own interfaces send `message`.
+   * @internal
+   */
+  declare readonly awsMessage?: string;
 
   constructor(code: ErrorCode, message: string = ERRORS[code], options?: KeyspanErrorOptions) {
     super(message, options);
     this.code = code;
     attachDetail(this, options?.detail);
+    attachAwsMessage(this, options?.awsMessage);
   }
 }
 

@@ -448,7 +448,8 @@ export class Connection {
     const code = known ? error.code : 'InternalFailure';
     const message = known ? choosePublicMessage(error) : 'The request could not be processed.';
     const limit = isPermanentLimit(error) && ({ retryable: false } as const);
-    this.#respond({ id, error: { code, message, ...limit } }, requestId);
+    const ofAws = known && error.awsMessage !== undefined && { awsMessage: error.awsMessage };
+    this.#respond({ id, error: { code, message, ...ofAws, ...limit } }, requestId);
   }
 
   #respond(response: ServerMessage, requestId: string | undefined): void {

@@ -1,3 +1,4 @@
+import { getAwsMessage } from '../../core/errors/aws-message.js';
 import { verifySignature } from '../../auth/callers/sigv4.js';
 import { asBuffer } from '../../core/bytes.js';
 import { KeyspanError } from '../../core/errors.js';
@@ -92,11 +93,12 @@ function encodeResult(result: object, { api, action, requestId }: QueryRequest):
   return toAnswer(200, dialect.contentType, body, requestId);
 }
 
-export function queryError({ code, message: Message }: Failure, received: Received): AwsAnswer {
+export function queryError(error: Failure, received: Received): AwsAnswer {
+  const Message = getAwsMessage(error);
   const { requestId } = received;
   const api = findQueryApi(received) ?? IAM_API;
   const { dialect, namespace } = api;
-  const [Code, status] = translateError(api, code);
+  const [Code, status] = translateError(api, error.code);
   const body = dialect.formatError(status, { Code, Message }, { namespace, requestId });
   return toAnswer(status, dialect.contentType, body, requestId);
 }

@@ -14,6 +14,7 @@ export interface AwsAnswer {
 export interface Failure {
   readonly code: string;
   readonly message: string;
+  readonly awsMessage?: string | undefined;
   readonly cause?: unknown;
   /** never sent */
   readonly detail?: ErrorDetail | undefined;

@@ -1,5 +1,6 @@
 import { verifySignature } from '../../auth/callers/sigv4.js';
 import { KeyspanError, hasDefaultMessage } from '../../core/errors.js';
+import { getAwsMessage } from '../../core/errors/aws-message.js';
 import { describeMissingAction, missingAction } from '../codecs/missing-action.js';
 import type { Encoding } from '../codecs/parser.js';
 import type { Codec, Received } from './codec.js';
@@ -81,7 +82,8 @@ export function rpcCodec(
       // for Keyspan's own clients it is a typing error, but AWS may have added the action
       const isBare = error.code === 'UnknownOperationException' && hasDefaultMessage(error);
       const { action } = protocol.readOperation(received.head);
-      const message = isBare && action !== '' ? describeMissingAction(action) : error.message;
+      const message =
+        isBare && action !== '' ? describeMissingAction(action) : getAwsMessage(error);
       return protocol.encodeError({ code: error.code, message }, received);
     },
   };

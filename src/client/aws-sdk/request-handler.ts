@@ -1,6 +1,7 @@
 // Turns the SDK's HTTP requests into calls, and their outcomes into HTTP responses.
 import { randomUUID } from 'node:crypto';
 import { isInternal, isKeyspanError } from '../../core/errors.js';
+import { getAwsMessage } from '../../core/errors/aws-message.js';
 import { findStatus } from '../../protocol/aws-json-responses.js';
 import { isMutating } from '../../protocol/aws/kms.js';
 import { toStandardSignal } from '../calls/signals.js';
@@ -63,7 +64,8 @@ function toResponse(
 function toErrorResponse(protocol: SdkProtocol, error: unknown): SdkResponse {
   if (error instanceof ServiceError) {
     const { code, requestId } = error;
-    return toResponse(protocol, findStatus(code), protocol.encodeError(error), requestId);
+    const body = protocol.encodeError({ code, message: getAwsMessage(error) });
+    return toResponse(protocol, findStatus(code), body, requestId);
   }
   if (!isKeyspanError(error) || isInternal(error.code)) throw error;
   // the client validates nothing but the size

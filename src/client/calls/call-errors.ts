@@ -1,4 +1,5 @@
 import { KeyspanError } from '../../core/errors.js';
+import { attachAwsMessage } from '../../core/errors/aws-message.js';
 import { attachDetail } from '../../core/errors/detail.js';
 import { ServiceError } from '../service-error.js';
 
@@ -43,6 +44,7 @@ export function toCallerError(error: unknown): unknown {
       ? setCause(new ServiceError(code, message, error.requestId), cause)
       : new KeyspanError(error.code, message, cause === undefined ? {} : { cause });
   attachDetail(copy, error.detail);
+  attachAwsMessage(copy, error.awsMessage);
 
   const label = `${name} [${code}]`;
   const toString = (): string => (copy.message === '' ? label : `${label}: ${copy.message}`);

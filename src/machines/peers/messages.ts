@@ -45,16 +45,22 @@ const MESSAGE_MAX_CHARS = 4_096;
 
 export function encodeError(error: unknown): string {
   const known = isKeyspanError(error) ? error : new KeyspanError('InternalFailure');
-  const { code, message, detail } = known;
-  // older machines read only the first two elements
-  const text = JSON.stringify([code, message.slice(0, MESSAGE_MAX_CHARS), detail]);
+  const { code, message, detail, awsMessage } = known;
+  const cut = (text: string | undefined) => text?.slice(0, MESSAGE_MAX_CHARS);
+  const text = JSON.stringify([code, cut(message), detail, cut(awsMessage)]);
   return Buffer.from(text).toString('base64');
 }
 
 export function decodeError(header: string): KeyspanError {
   const text = Buffer.from(header, 'base64').toString();
-  const [code, message, detail] = JSON.parse(text) as [string, string, unknown];
+  const [code, message, detail, awsMessage] = JSON.parse(text) as [
+    string,
+    string,
+    unknown,
+    string | null,
+  ];
   return new KeyspanError(isErrorCode(code) ? code : 'InternalFailure', message, {
     detail: readDetail(detail),
+    awsMessage: awsMessage ?? undefined,
   });
 }

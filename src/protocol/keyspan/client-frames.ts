@@ -63,6 +63,8 @@ export interface ClientError {
   readonly error: {
     readonly code: string;
     readonly message: string;
+    /** what AWS's endpoint would say instead, if that differs */
+    readonly awsMessage?: string;
     /** present if a retry cannot help, although the code suggests one */
     readonly retryable?: false;
   };

@@ -1,3 +1,4 @@
+import { getAwsMessage } from '../../../core/errors/aws-message.js';
 import type { CredentialAttributes } from '../../../audit/api-call.js';
 import { newCall, type Call } from '../../../core/call.js';
 import { isKeyspanError } from '../../../core/errors.js';
@@ -93,8 +94,12 @@ export class KmsCalls {
       return await this.#kms(action, params, this.caller, call);
     } catch (cause) {
       if (!isKeyspanError(cause)) throw cause;
-      const { code, message, detail } = cause;
-      if (code !== 'AccessDeniedException') throw new S3Error(`KMS.${code}`, message, { detail });
+      const { code, detail } = cause;
+      const message = getAwsMessage(cause);
+      const reason = cause.awsMessage === undefined ? undefined : cause.message;
+      if (code !== 'AccessDeniedException') {
+        throw new S3Error(`KMS.${code}`, message, { detail, reason });
+      }
       const denial = cause instanceof DeniedError ? cause.denial : undefined;
       throw new S3Error('AccessDenied', message, { denial, detail });
     }
