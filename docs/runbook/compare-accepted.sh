@@ -3,12 +3,15 @@
 # For each name of ACCEPT, in lower case: unmatched, matched or used
 declare -A ACCEPTED=()
 read_accepted() {
-  local name
+  local name known=${RUNBOOK_KNOWN_NAMES:-} names
   read -ra ACCEPTED_NAMES <<< "${ACCEPT//[$'\r\n']/ }"
   for name in "${ACCEPTED_NAMES[@]}"; do
     [[ $name =~ ^[A-Za-z0-9_:/-]+$ ]] || fail "ACCEPT must have only names, separated by spaces, but has $(printf %q "$name")."
     ACCEPTED[${name,,}]=unmatched
   done
+  # The runbook has seen these names before it began to delete the old cluster.
+  read -ra names <<< "${known//[$'\r\n']/ }"
+  for name in "${names[@]}"; do note_name "$name"; done
 }
 # mark NAME STATUS: fails unless ACCEPT has the name. A KMS key's ARN also stands for its id.
 mark() {

@@ -67,8 +67,10 @@ lacks_material() {
   copies=$(find_material "$NEW" "$1")
   [[ -z $copies ]] || { [[ -n $originals ]] && grep -qvxF "$copies" <<< "$originals"; }
 }
+# An admin's list lacks the keys that only these HSMs have.
+list_unseen_hsms() { awk '$2 != "ACTIVE" { print $1 }' "$WORK/$OLD.hsms" | paste -sd ' '; }
 # is_lost_in_old ARN: only then does a key that is given up let the old cluster go
-is_lost_in_old() { shows_material "$OLD" && [[ -z $(find_material "$OLD" "$1") ]]; }
+is_lost_in_old() { shows_material "$OLD" && [[ -z $(find_material "$OLD" "$1") && -z $(list_unseen_hsms) ]]; }
 report_missing_material() {
   local reference originals
   originals=$(find_material "$OLD" "$1")
@@ -85,6 +87,9 @@ report_missing_material() {
     echo "$1" >> "$WORK/lost-keys"
   elif is_lost_in_old "$1"; then
     echo "  $OLD lacks it too. If no backup has it and you give the key up, add its ARN to GIVE_UP_KEYS, and repeat the command."
+  elif [[ $QUESTION == go && -n $(list_unseen_hsms) ]]; then
+    echo "  $OLD has HSMs that are degraded or otherwise not active, which may have it and may come back: $(list_unseen_hsms)."
+    echo "  Wait for them if you can, or ask AWS's support. Deleting them may lose the key for good, so no variable waives this."
   fi
   for reference in $originals; do
     advise_copy admin "$OLD_ADMIN" "$NEW_ADMIN" key replicate --filter "key-reference=$reference"

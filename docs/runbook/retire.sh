@@ -1,5 +1,9 @@
 # The stages gate and retire.
 
+# ACCEPT may name what an interrupted retire has deleted, although no comparison can see that any more.
+compare_for_retirement() { RUNBOOK_KNOWN_NAMES=$(grep -s . "names-in-$CLUSTER" || true) compare "$@"; }
+# Call it once the gate has passed, and so has checked each name in ACCEPT.
+remember_names() { remember "names-in-$CLUSTER" "$(grep -s . "names-in-$CLUSTER" || true) ${ACCEPT:-} $(field '.Hsms[].HsmId')"; }
 run_gate() {
   # The store has the trust anchor, which an empty folder lacks.
   find_store CloudHsmClusterId "$NEW_CLUSTER" || find_store CloudHsmClusterId "$CLUSTER" || true
@@ -10,7 +14,7 @@ run_gate() {
   on "$NEW_CLUSTER" reach_keys
   on "$NEW_CLUSTER" find_admin
   step "comparing $CLUSTER with $NEW_CLUSTER"
-  compare "$CLUSTER" "$NEW_CLUSTER" ${STORE:+"$STORE"}
+  compare_for_retirement "$CLUSTER" "$NEW_CLUSTER" ${STORE:+"$STORE"}
 }
 stage_gate() {
   need_both_clusters
@@ -25,10 +29,11 @@ delete_cluster() {
   [[ $given == "$CLUSTER" ]] || fail "Nothing was deleted. To delete $CLUSTER, type its id when asked, or set DELETE_CLUSTER to it."
   if is_emptied; then
     if find_store CloudHsmClusterId "$CLUSTER"; then fail "A key store uses $CLUSTER again."; fi
-    if find_store CloudHsmClusterId "$NEW_CLUSTER"; then compare --try "$NEW_CLUSTER"; fi
+    if find_store CloudHsmClusterId "$NEW_CLUSTER"; then compare_for_retirement --try "$NEW_CLUSTER"; fi
   else
     rm -f "retiring-$CLUSTER"
     run_gate
+    remember_names
     remember "retiring-$CLUSTER" "$NEW_CLUSTER"
   fi
   step "deleting $CLUSTER"

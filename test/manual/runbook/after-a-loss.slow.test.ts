@@ -91,8 +91,9 @@ describe('a KMS key whose material the new cluster lacks', () => {
     check_store
     echo "The answer is $ANSWER."`;
   const OTHER_KEY = `${KEPT} 0x1\n`;
-  const compare = (material: string | undefined, variables: NodeJS.ProcessEnv) => {
-    const files = { 'new.material': OTHER_KEY, 'old.material': material };
+  const compare = (material: string | undefined, variables: NodeJS.ProcessEnv, down = '') => {
+    const hsms = `hsm-alive ACTIVE\n${down}`;
+    const files = { 'new.material': OTHER_KEY, 'old.material': material, 'old.hsms': hsms };
     return run(script, files, { QUESTION: 'go', OLD: 'old', ...variables }).output;
   };
 
@@ -109,6 +110,12 @@ describe('a KMS key whose material the new cluster lacks', () => {
     const output = compare(material, { GIVE_UP_KEYS: 'lost' });
     expect(output).toMatch(/^Missing[^]*answer is no/);
     expect(output).not.toContain('GIVE_UP_KEYS');
+  });
+
+  test.each(['', 'lost'])('may be on degraded HSMs, with GIVE_UP_KEYS=%s', (GIVE_UP_KEYS) => {
+    const output = compare(OTHER_KEY, { GIVE_UP_KEYS }, 'hsm-a DEGRADED\nhsm-b DEGRADED\n');
+    expect(output).toMatch(/^Missing[^]*may have it.*: hsm-a hsm-b\.[^]*answer is no/);
+    expect(output).not.toMatch(/lacks it too|hsm-alive/);
   });
 
   // A retire that is repeated after it has deleted the HSMs only tries the keys.
