@@ -22,7 +22,7 @@ const MISSING_MATERIAL = {
   harm:
     'Nothing that such a key has encrypted can be decrypted. The material is lost for good with ' +
     'the last cluster or backup that has it.',
-  fix: 'Delete no cluster or backup, and copy the material back from a backup that has it.',
+  fix: 'Delete no HSM, cluster or backup, and copy the material back from a backup that has it.',
 };
 
 const FAILED_KEY = {

@@ -3,7 +3,12 @@ import { describe, expect, test } from 'vitest';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
 import { formatReview } from '../../../src/verdicts/review-report.js';
 import { BACKUP, hsms, ID, NOW, review } from '../../support/review/saved-outputs.js';
-import { changeOutputs, DAY, STORE } from '../../support/review/whole-outputs.js';
+import {
+  changeOutputs,
+  createWholeOutputs,
+  DAY,
+  STORE,
+} from '../../support/review/whole-outputs.js';
 
 type Changes = Record<string, unknown>;
 
@@ -260,6 +265,25 @@ describe('the remedy for a lost key', () => {
     const remedy = await printRemedy({ ...original(fields), ...diagnosed(lost(55)) });
     expect(remedy).toContain(ORIGINAL);
     expect(remedy.includes('still runs')).toBe(runs);
+  });
+
+  test.each([
+    [{ HsmCount: 3, ActiveHsmCount: 1 }, true],
+    [{ HsmCount: 3, ActiveHsmCount: 0 }, true],
+    [{ HsmCount: 3, ActiveHsmCount: 3 }, false],
+    [{ HsmCount: 3, ActiveHsmCount: 0, State: 'DELETED' }, false],
+    [{ HsmCount: 3 }, false],
+  ])('keeps all HSMs, and points to the degraded ones of %j: %s', async (fields, isNamed) => {
+    const remedy = await printRemedy({ ...original(fields), ...diagnosed(lost(55)) });
+    expect(remedy).toContain('Delete no HSM, cluster or backup.');
+    expect(remedy.includes(`${ORIGINAL} has HSMs that are degraded`)).toBe(isNamed);
+  });
+
+  test.each([true, false])('points to another cluster only if it is related: %s', async (is) => {
+    const certificates = is ? createWholeOutputs().clusters.Clusters[0]?.Certificates : {};
+    const other = original({ ClusterId: 'cluster-other', ActiveHsmCount: 1, ...certificates });
+    const remedy = await printRemedy({ ...other, ...diagnosed(lost(55)) });
+    expect(remedy.includes('cluster-other has HSMs that are degraded')).toBe(is);
   });
 
   test('a store on an original whose HSMs are all dead is a fault', async () => {

@@ -48,21 +48,41 @@ interface Sources {
   readonly lost: readonly TriedKey[];
   /** the ancestors that may have an active HSM */
   readonly clusters: readonly string[];
-  /** the ancestors whose HSMs have all failed */
-  readonly dead: readonly string[];
+  /** the related clusters with an HSM that is not active */
+  readonly degraded: readonly string[];
   /** the last backups of the ancestors that are not among `clusters` */
   readonly backups: readonly Backup[];
+}
+
+/** The other clusters with this one's certificate, which shows a common backup history. */
+function listRelatives({ evidence, cluster }: Case): string[] {
+  const certificate = cluster.Certificates?.ClusterCertificate;
+  if (!certificate) return [];
+  const described = evidence
+    .listKnown('clusters')
+    .map(({ ClusterId, Certificates }) => ({ ClusterId, ...Certificates }));
+  return [...described, ...evidence.listKnown('region')]
+    .filter(({ ClusterCertificate }) => ClusterCertificate === certificate)
+    .map(({ ClusterId }) => ClusterId)
+    .filter((id) => id !== cluster.ClusterId);
+}
+
+function hasInactiveHsm(given: Case, id: string): boolean {
+  const cluster = findCluster(given, id);
+  if (cluster?.ActiveHsmCount === undefined || judgeCluster(given, id) === 'is gone') return false;
+  return cluster.ActiveHsmCount < cluster.HsmCount;
 }
 
 /** No output lists a backup's keys, so these are only the likeliest places. */
 function listSources(given: Case): Sources {
   const { ancestors } = traceAncestry(given);
   const clusters = ancestors.filter((id) => judgeCluster(given, id) === 'has HSMs');
-  const dead = ancestors.filter((id) => judgeCluster(given, id) === 'has no active HSM');
+  const related = new Set([...ancestors, ...listRelatives(given)]);
+  const degraded = [...related].filter((id) => hasInactiveHsm(given, id));
   const backups = ancestors
     .filter((id) => !clusters.includes(id))
     .flatMap((id) => listLastBackups(given, id));
-  return { lost: listLostKeys(given), clusters, dead, backups };
+  return { lost: listLostKeys(given), clusters, degraded, backups };
 }
 
 const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
@@ -106,8 +126,14 @@ function describeBackup(given: Case, sources: Sources): string {
   return `${need}. The likeliest is ${BackupId}, a backup of ${owner} from ${time}.${limit}`;
 }
 
-const describeDead = ({ dead }: Sources): string =>
-  dead.map((id) => ` ${id} has no active HSM. Ask AWS's support whether one can recover.`).join('');
+const describeDegraded = ({ degraded }: Sources): string =>
+  degraded
+    .map(
+      (id) =>
+        ` ${id} has HSMs that are degraded or otherwise not active, and they may have the ` +
+        "material. Wait for them if you can, or ask AWS's support whether one can recover.",
+    )
+    .join('');
 
 /** Older evidence counts a cluster's HSMs without their states. */
 const describeRunning = (given: Case, id: string): string =>
@@ -124,9 +150,9 @@ function recoverByHand(plan: Plan, sources: Sources): void {
   ];
   const hint = places.length > 0 ? ` Begin with ${places.join(', then ')}.` : '';
   plan.add(
-    'Delete no cluster or backup. Look for the material in a cluster that has backed the store, ' +
-      `or in its backups.${hint} Restore a backup into a temporary cluster, and add HSMs to ` +
-      `that. ${describeBackup(plan.given, sources)}${describeDead(sources)}`,
+    'Delete no HSM, cluster or backup. Look for the material in a cluster that has backed the ' +
+      `store, or in its backups.${hint} Restore a backup into a temporary cluster, and add HSMs ` +
+      `to that. ${describeBackup(plan.given, sources)}${describeDegraded(sources)}`,
   );
   plan.add(
     `Compare that cluster with ${plan.clusterId} by docs/compare-clusters.sh. As an admin, run ` +
@@ -141,9 +167,9 @@ function recoverByHand(plan: Plan, sources: Sources): void {
 
 function recoverWithRunbook(plan: Plan, sources: Sources, backup: Word | undefined): void {
   const running = sources.clusters.map((id) => describeRunning(plan.given, id)).join('');
-  const places = describeBackup(plan.given, sources) + running + describeDead(sources);
+  const places = describeBackup(plan.given, sources) + running + describeDegraded(sources);
   const choice = backup ? '' : ' Go on only if you find such a backup, and set BACKUP to its id.';
-  plan.add(`Delete no cluster or backup. ${places}${choice}`);
+  plan.add(`Delete no HSM, cluster or backup. ${places}${choice}`);
   plan.add(RECOVERY, [
     formatStage('recover', {
       AWS_REGION: plan.region,
