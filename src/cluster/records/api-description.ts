@@ -101,7 +101,8 @@ export function describeHsm(
 
 const WITHDRAWN_DELETION =
   'Keyspan withdrew the deletion of this HSM to save keys and users. ' +
-  'AWS may delete such an HSM, and lose them.';
+  'AWS may delete such an HSM, and lose them. ' +
+  'At the time of the deletion, this was the reason, which may no longer apply:';
 
 function getHsmStateMessage(member: MemberView, state: CloudHsmHsm['State']): string | undefined {
   const { removalRefusal: why } = member.record;

@@ -121,6 +121,6 @@ describe('an HSM is', () => {
     const members = [member(changes, { removalRefusal: 'Too few copies.' })];
     const message = describeCluster({ record: RECORD, members }, [], NOW).Hsms?.[0]?.StateMessage;
     expect(message).toMatch(start);
-    expect(message).toMatch(/AWS may delete .* Too few copies\.$/);
+    expect(message).toMatch(/AWS may delete .* At the time .* no longer .*: Too few copies\.$/);
   });
 });
