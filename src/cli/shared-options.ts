@@ -3,7 +3,7 @@ import { isRegion } from '../core/arn.js';
 import { toKeyReference } from '../protocol/keyspan/key-actions.js';
 import { DefaultClusterOption } from './clusters/default-cluster.js';
 import type { Command } from './command.js';
-import { EXTRA_SERVICES, OPTIONAL_SERVICES } from '../installation/service-endpoints.js';
+import { EXTRA_SERVICES, OPTIONAL_SERVICES } from '../installation/routing/service-endpoints.js';
 import { checked } from '../terminal/option-values.js';
 
 /** The `--as` option of commands that call AWS APIs. */
@@ -56,6 +56,10 @@ export const withRouting = (command: Command): Command =>
       )
         .argParser(parseServices(EXTRA_SERVICES))
         .implies({ perService: true }),
+    )
+    .option(
+      '--keep-aws',
+      "keep the environment's AWS variables; with --per-service, only its credentials and region",
     );
 
 const parseServices =

@@ -7,10 +7,11 @@ import { newHome, type Home } from '../core/home-paths.js';
 import { findHome } from '../home/find-home.js';
 import { callOperator } from './operator-client.js';
 import { ENVIRONMENT, type CallerOptions } from './caller.js';
-import { CALLER_VARIABLES, endpointVariables } from './client-variables.js';
+import { endpointVariables } from './client-variables.js';
 import { leaveOtherClients } from './other-home-variables.js';
 import { bypassProxy } from './proxy-bypass.js';
-import { routeServices, type RoutingOptions } from './service-endpoints.js';
+import { CALLER_VARIABLES, routeClients } from './routing/client-routing.js';
+import type { RoutingOptions } from './routing/service-endpoints.js';
 import { credentialVariables, findOuterRole } from './role-variables.js';
 
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
@@ -27,8 +28,8 @@ export function environmentWith(
   const root = given['KEYSPAN_HOME'];
   const clients = root ? leaveOtherClients(newHome(root), process.env) : undefined;
   const env = { ...process.env, ...clients?.variables };
-  const { variables, unset } = routeServices(given, routing, env);
-  for (const name of [...CALLER_VARIABLES, ...unset, ...(clients?.unset ?? [])]) delete env[name];
+  const { variables, unset } = routeClients(given, routing, env);
+  for (const name of [...unset, ...(clients?.unset ?? [])]) delete env[name];
   return { ...env, ...variables };
 }
 

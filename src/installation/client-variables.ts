@@ -15,6 +15,7 @@ import {
   redirectVariables,
 } from '../native-files/redirect-variables.js';
 import { bypassProxy } from './proxy-bypass.js';
+import { TLS_VARIABLES } from './routing/ca-bundles.js';
 import { credentialVariables, findOuterRole, readRoleVariables } from './role-variables.js';
 
 /**
@@ -50,17 +51,6 @@ export const VARIABLES = [
   'KEYSPAN_SOFTHSM_MODULE',
   'KEYSPAN_SOFTHSM_ROOT',
 ] as const;
-
-export const PROFILE_VARIABLES = ['AWS_PROFILE', 'AWS_DEFAULT_PROFILE'];
-
-/** Variables that would change a client's caller, or break its access key. */
-export const CALLER_VARIABLES = [
-  ...PROFILE_VARIABLES,
-  'AWS_SESSION_TOKEN',
-  'AWS_SECURITY_TOKEN',
-  'AWS_CREDENTIAL_EXPIRATION',
-  CLIENT_DIR,
-];
 
 /**
  * Fetches a running installation's status and the environment variables for its clients. Inside a
@@ -182,9 +172,6 @@ export const endpointVariables = (status: InstallationStatus): Record<string, st
   AWS_REGION: status.region,
   AWS_DEFAULT_REGION: status.region,
 });
-
-/** The AWS SDK for JavaScript ignores AWS_CA_BUNDLE and needs NODE_EXTRA_CA_CERTS. */
-const TLS_VARIABLES = ['AWS_CA_BUNDLE', 'NODE_EXTRA_CA_CERTS'] as const;
 
 /** Variables for AWS's SDKs and CLI: HTTPS, and the CA to trust. */
 export const tlsVariables = (home: Home, status: InstallationStatus): Record<string, string> => ({

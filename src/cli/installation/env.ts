@@ -4,10 +4,7 @@ import { readVariable, type Environment } from '../../core/processes/environment
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import {
-  CALLER_VARIABLES,
   formatVariables,
-  ownTlsVariables,
-  PROFILE_VARIABLES,
   readVariables,
   tlsVariables,
   VARIABLES,
@@ -17,11 +14,19 @@ import type { ClusterOptions } from '../../terminal/global-options.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { undoBypass } from '../../installation/proxy-bypass.js';
 import { findOwnLists } from '../../native-files/redirect-variables.js';
+import { undoTls } from '../../installation/routing/ca-bundles.js';
+import {
+  hasKeptAws,
+  KEEPS_AWS,
+  KEPT_VARIABLES,
+  PROFILE_VARIABLES,
+  requirePerService,
+  routeClients,
+} from '../../installation/routing/client-routing.js';
 import {
   findOwnEndpoints,
-  routeServices,
   type RoutingOptions,
-} from '../../installation/service-endpoints.js';
+} from '../../installation/routing/service-endpoints.js';
 import { clusterOption, withRouting } from '../shared-options.js';
 import { EXIT, note, printJson, printRaw } from '../../terminal/output.js';
 import { isRoleToken } from '../../core/ids.js';
@@ -47,9 +52,10 @@ export function define(program: Command): void {
     )
     .option('--github', 'print lines to append to "$GITHUB_ENV"')
     .addOption(
-      new Option('--as <who>', 'print the credentials of role/NAME, a user or an ARN').conflicts(
+      new Option('--as <who>', 'print the credentials of role/NAME, a user or an ARN').conflicts([
         'unset',
-      ),
+        'keepAws',
+      ]),
     )
     .addOption(clusterOption())
     .option('--tls', "use the AWS endpoint's HTTPS URL")
@@ -63,6 +69,7 @@ export function define(program: Command): void {
 
 async function env(options: EnvOptions): Promise<number> {
   if (options.unset) return unsetVariables(options);
+  requirePerService(options);
   const home = findHome(options.home);
   const found = await readVariables(home, options.cluster);
   const hasClient = found.status.settings?.['cloudhsm'] === true && options.cluster === undefined;
@@ -78,11 +85,11 @@ async function env(options: EnvOptions): Promise<number> {
   if (options.as !== undefined && found.status.settings?.['auth'] === 'any') {
     note('Warning: with --auth any, a program that has its own access key still acts as the root.');
   }
-  const { variables, unset: endpoints } = routeServices(all, options, process.env);
+  const { variables, unset: replaced } = routeClients(all, options, process.env);
   // a PIN of another cluster would count towards the lockout of this one's users
   const logins = options.cluster === undefined ? [] : LOGIN_VARIABLES;
   const stale = [...logins, ...others.unset].filter((name) => !(name in variables));
-  const unset = [...CALLER_VARIABLES, ...endpoints, ...stale];
+  const unset = [...replaced, ...stale];
   if (options.json) printJson({ ...blankLeftovers(unset), ...variables });
   else if (options.github)
     printRaw(formatVariables({ ...blankLeftovers(unset), ...variables }, 'github'));
@@ -90,13 +97,18 @@ async function env(options: EnvOptions): Promise<number> {
   return EXIT.ok;
 }
 
-/** The JSON has only names, so it cannot restore the user's own `no_proxy`. */
+/** The JSON has only names, so it cannot restore the user's own `no_proxy` or CA. */
 function unsetVariables({ json }: EnvOptions): number {
-  const others = VARIABLES.filter((name) => name !== 'AWS_ENDPOINT_URL');
-  const names = [...others, ...findOwnEndpoints(process.env), ...ownTlsVariables(process.env)];
+  const isKept = hasKeptAws(process.env);
+  const spared = ['AWS_ENDPOINT_URL', ...(isKept ? KEPT_VARIABLES : [])];
+  const others = VARIABLES.filter((name) => !spared.includes(name));
+  const tls = undoTls(process.env);
+  const names = [...others, ...findOwnEndpoints(process.env), ...tls.unset];
+  if (isKept) names.push(KEEPS_AWS);
   if (isRoleToken(readVariable('AWS_SESSION_TOKEN'))) names.push('AWS_SESSION_TOKEN');
-  const { variables, unset } = undoBypass(process.env);
-  names.push(...findOwnLists(process.env), ...findClientVariables(), ...unset);
+  const bypass = undoBypass(process.env);
+  const variables = { ...bypass.variables, ...tls.variables };
+  names.push(...findOwnLists(process.env), ...findClientVariables(), ...bypass.unset);
   if (json) printJson(names);
   else printRaw(`unset ${names.join(' ')}\n${formatVariables(variables, 'shell')}`.trimEnd());
   return EXIT.ok;

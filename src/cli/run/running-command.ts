@@ -2,7 +2,7 @@
 import { listInheritedDescriptors } from '../../core/processes/inherited-descriptors.js';
 import type { ExitStatus } from '../../installation/child.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
-import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import type { RoutingOptions } from '../../installation/routing/service-endpoints.js';
 import { readOuterCommands } from '../../installation/nested-runs/outer-commands.js';
 import { exitAs } from '../../verdicts/runner/exit-status.js';
 import type { RunPlan, Words } from '../../verdicts/runner/plan.js';
@@ -18,17 +18,17 @@ const descriptors = listInheritedDescriptors();
 /** The options that all four commands have. */
 export type RunOptions = EphemeralOptions &
   RoutingOptions &
-  Partial<Pick<RunPlan, 'home' | 'as' | 'includeTestKey' | 'keepLogs' | 'keepAws'>>;
+  Partial<Pick<RunPlan, 'home' | 'as' | 'includeTestKey' | 'keepLogs'>>;
 
 /** @param options without those of the command itself */
 export function toRunPlan(
-  { home, as, includeTestKey, keepLogs, keepAws, ...others }: RunOptions,
+  { home, as, includeTestKey, keepLogs, ...others }: RunOptions,
   own: Pick<RunPlan, 'command' | 'watchesSoftHsm'>,
 ): RunPlan {
-  const { perService, except, with: extras, ...settings } = others;
-  const routing = { perService, except, with: extras };
+  const { perService, except, with: extras, keepAws, ...settings } = others;
+  const routing = { perService, except, with: extras, keepAws };
   const found = { descriptors, outerCommands: readOuterCommands() };
-  return { ...own, ...found, home, as, includeTestKey, keepLogs, keepAws, settings, routing };
+  return { ...own, ...found, home, as, includeTestKey, keepLogs, settings, routing };
 }
 
 /** Leaves out the options before the command's name, which select the caller's installation. */
@@ -63,8 +63,7 @@ export function withInstallationOptions(command: Command, help = HELP): Command 
       '--home <path>',
       'where to put the installation, which is deleted afterwards; by default a temporary folder',
     )
-    .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails')
-    .option('--keep-aws', "leave the environment's AWS variables unchanged");
+    .option('--keep-logs <dir>', 'copy the logs to a directory if the command fails');
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ name }) => name !== 'ephemeral');
   withStartOptions(withRouting(command), flags);
   shortenHelp(command, help.common);

@@ -8,7 +8,8 @@ import { findEphemeral, planNesting } from '../../installation/nested-runs/nesti
 import { startTimeoutMs } from '../../installation/daemon-process.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
 import { findProjectFile } from '../../installation/project-settings.js';
-import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import { requirePerService } from '../../installation/routing/client-routing.js';
+import type { RoutingOptions } from '../../installation/routing/service-endpoints.js';
 import {
   readOuterCommands,
   type OuterCommands,
@@ -34,7 +35,9 @@ export interface KitInstallation {
 }
 
 export async function openInstallation(given: KitOptions): Promise<KitInstallation> {
-  const { share, separate, perService: _, except: _except, with: _with, ...rest } = given;
+  requirePerService(given);
+  const { perService: _, except: _except, with: _with, keepAws: _keepAws, ...others } = given;
+  const { share, separate, ...rest } = others;
   const options = { ...rest, ...(rest.seed !== undefined && { seed: resolve(rest.seed) }) };
   const outerCommands = readOuterCommands();
   const run = JSON.stringify([share ?? randomUUID(), options, findProjectFile()]);

@@ -15,12 +15,11 @@ import {
   text,
   type Schema,
 } from '../../protocol/schema.js';
-import { CALLER_VARIABLES } from '../../installation/client-variables.js';
+import { hasKeptAws, routeClients } from '../../installation/routing/client-routing.js';
 import {
-  routeServices,
   toJavaProperties,
   type RoutingOptions,
-} from '../../installation/service-endpoints.js';
+} from '../../installation/routing/service-endpoints.js';
 import { leaveOtherClients } from '../../installation/other-home-variables.js';
 import { readKeyWithoutToken } from '../../installation/role-variables.js';
 import { takeClosingLine } from '../../installation/closing-line.js';
@@ -137,7 +136,7 @@ export class KitMethods {
   describe(): object {
     const { home, accountId: id, aws, env, pkcs11 } = this.#installation.keyspan;
     const { files } = this.#installation;
-    const account = this.#describeAccount({ id, aws, env });
+    const account = this.#describeAccount({ id, aws, env }, { keepAws: this.#keepsAws });
     const drill = this.#mark && { drill: true };
     return { home, pkcs11, files, variables: INPUT_VARIABLES, account, ...drill };
   }
@@ -229,36 +228,44 @@ export class KitMethods {
       }),
       java: method(object({ jce: flag }), async (keyspan, { jce }) => ({
         properties: {
-          ...toJavaProperties(this.#route(keyspan.env), process.env),
+          ...toJavaProperties(this.#route(keyspan.env, { keepAws: this.#keepsAws }), process.env),
           ...(jce && (await findJceProperties(this.#installation.keyspan))),
         },
       })),
     };
   }
 
-  #describeAccount({ id, aws, env }: Omit<TestAccount, 'as'>): object {
+  /** @param keepAws only the shared account can be reached with the user's own credentials */
+  #describeAccount({ id, aws, env }: Omit<TestAccount, 'as'>, { keepAws = false } = {}): object {
     const { endpoint, region, credentials } = aws;
     const clients = leaveOtherClients(findHome(this.#installation.keyspan.home), process.env);
-    const routed = this.#route(env);
+    const routed = this.#route(env, { keepAws });
     const variables = { ...clients.variables, ...routed.variables };
-    const stale = [...CALLER_VARIABLES, ...routed.unset, ...clients.unset];
-    const unset = stale.filter((one) => !(one in variables));
+    const unset = [...routed.unset, ...clients.unset].filter((name) => !(name in variables));
     return { id, aws: { endpoint, region, ...credentials }, env: variables, unset };
   }
 
-  #route(env: TestAccount['env']): ReturnType<typeof routeServices> {
-    if (!this.#installation.isJoined) return routeServices(env, this.#routing, process.env);
-    // the surrounding command has decided which services go to Keyspan
-    const isEndpoint = (one: string): boolean => one.startsWith('AWS_ENDPOINT_URL');
+  get #keepsAws(): boolean {
+    return this.#routing.keepAws ?? (this.#installation.isJoined && hasKeptAws(process.env));
+  }
+
+  #route(env: TestAccount['env'], kept: { keepAws: boolean }): ReturnType<typeof routeClients> {
+    // a surrounding command has decided which services go to Keyspan
+    const isEndpoint = (name: string): boolean => name.startsWith('AWS_ENDPOINT_URL');
     const endpoints = Object.keys(process.env).filter(
-      (one) => isEndpoint(one) && process.env[one] === env['AWS_ENDPOINT_URL'],
+      (name) => isEndpoint(name) && process.env[name] === env['AWS_ENDPOINT_URL'],
     );
-    if (endpoints.length === 0) return routeServices(env, this.#routing, process.env);
+    if (!this.#installation.isJoined || endpoints.length === 0) {
+      return routeClients(env, { ...this.#routing, ...kept }, process.env);
+    }
     const perService = !endpoints.includes('AWS_ENDPOINT_URL');
-    const { variables } = routeServices(env, { perService }, process.env);
-    const others = Object.entries(variables).filter(([one]) => !isEndpoint(one));
-    const inherited = endpoints.map((one) => [one, process.env[one] ?? ''] as const);
-    return { variables: Object.fromEntries([...others, ...inherited]), unset: [] };
+    const { variables, unset } = routeClients(env, { perService, ...kept }, process.env);
+    const others = Object.entries(variables).filter(([name]) => !isEndpoint(name));
+    const inherited = endpoints.map((name) => [name, process.env[name] ?? ''] as const);
+    return {
+      variables: Object.fromEntries([...others, ...inherited]),
+      unset: unset.filter((name) => !isEndpoint(name)),
+    };
   }
 }
 

@@ -2,7 +2,7 @@ import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { packageFile } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
-import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import type { RoutingOptions } from '../../installation/routing/service-endpoints.js';
 import { FLAGS, formatFlag } from '../../settings/flags.js';
 import { refuseUnknownOptions } from '../option-names.js';
 import type { KeyspanOptions } from '../start.js';
@@ -58,7 +58,7 @@ const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
  * @throws KeyspanError KeyspanUsage if an option is unknown or has the wrong type
  */
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
-  refuseUnknownOptions(options, ['separate', 'perService', 'except', 'with']);
+  refuseUnknownOptions(options, ['separate', 'perService', 'except', 'with', 'keepAws']);
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const words = Object.fromEntries(given.map(([name, value]) => [name, formatOption(name, value)]));
   const plugin = {

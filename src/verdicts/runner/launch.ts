@@ -38,7 +38,6 @@ export async function prepareLaunch(
   {
     path,
     command: [argv0, ...args],
-    keepAws,
     isForSoftHsm,
     watchesLibrary,
     routing,
@@ -53,14 +52,14 @@ export async function prepareLaunch(
     return { ...added, ...client, ...describeToInnerRuns(installation.home) };
   });
   const own = environmentWith(await unlessInterrupted(starting), routing);
-  const routed = keepAws ? keepAwsVariables(own) : own;
+  const routed = routing.keepAws && !routing.perService ? keepAwsVariables(own) : own;
   const { env, warnings: others } = installation.isRedirecting
     ? keepOwnToken(routed, { hasClient: installation.clientPrefix !== undefined })
     : { env: routed, warnings: [] };
   for (const warning of others) warnOnce(warning);
   if (isForSoftHsm && watchesLibrary && installation.isRedirecting) {
     // otherwise the job's variables are those of a surrounding command
-    if (outerCommands.recording.length === 0) warnOnce(warnOfAwsVariables(env));
+    if (outerCommands.recording.length === 0 && !routing.keepAws) warnOnce(warnOfAwsVariables(env));
     if (installation.hasTokens) warnOnce(TOKEN_IS_ELSEWHERE);
   }
   // the new PATH may start with Keyspan's softhsm2-util

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { KeyspanError } from '../../core/errors.js';
 import type { EphemeralOptions } from '../../installation/ephemeral-installation.js';
-import type { RoutingOptions } from '../../installation/service-endpoints.js';
+import type { RoutingOptions } from '../../installation/routing/service-endpoints.js';
 import type { OuterCommands } from '../../installation/nested-runs/outer-commands.js';
 import { PROJECT_FILE } from '../../installation/project-settings.js';
 import { readVariable } from '../../core/processes/environment.js';
@@ -24,8 +24,6 @@ export interface RunPlan {
   readonly includeTestKey: boolean | undefined;
   /** directory for the logs of a failed run */
   readonly keepLogs: string | undefined;
-  /** leaves the job's own AWS variables as they are */
-  readonly keepAws: boolean | undefined;
   /** adds `--softhsm` if this machine allows it, unless that option was decided */
   readonly watchesSoftHsm: boolean;
 }
@@ -36,13 +34,12 @@ export function refuse(message: string): never {
 
 /** @throws KeyspanError KeyspanUsage */
 export function validatePlan(
-  { keepAws, routing, as, includeTestKey }: RunPlan,
+  { routing, as, includeTestKey }: RunPlan,
   { hasRole = false } = {},
 ): void {
   if (as === '') refuse('--as is empty. Give role/NAME, a user or an ARN.');
   if (includeTestKey && as === undefined && !hasRole) refuse('--include-test-key needs --as.');
-  if (keepAws && routing.perService) refuse('--keep-aws cannot be combined with --per-service.');
-  if (keepAws && (as !== undefined || hasRole)) {
+  if (routing.keepAws && (as !== undefined || hasRole)) {
     refuse('--keep-aws cannot be combined with --as or permissions, which set the AWS variables.');
   }
 }

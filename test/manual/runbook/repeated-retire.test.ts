@@ -16,7 +16,8 @@ const SCRIPT = `exec 2>&1; set -Eeuo pipefail
   count_hsms() { wc -l < hsms; }
   count_active_hsms() { grep -c ACTIVE hsms || true; }
   field() {
-    if [[ $1 != *IN_PROGRESS* ]]; then cut -d ' ' -f 1 hsms; elif grep -q IN_PROGRESS hsms; then echo true; fi
+    if [[ $1 != *IN_PROGRESS* ]]; then cut -d ' ' -f 1 hsms
+    elif grep -q IN_PROGRESS hsms; then echo true; fi
   }
   await() { sed -i /DELETE_IN_PROGRESS/d hsms; }
   delete_hsm() {

@@ -4,7 +4,7 @@ import {
   routeServices,
   toJavaProperties,
   type RoutingOptions,
-} from '../../src/installation/service-endpoints.js';
+} from '../../../src/installation/routing/service-endpoints.js';
 
 const KEYSPAN = 'http://127.0.0.1:4599';
 const OTHER = 'http://127.0.0.1:4566';

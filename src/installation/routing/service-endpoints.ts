@@ -48,6 +48,8 @@ export interface RoutingOptions {
   readonly except?: readonly string[] | undefined;
   /** also sends the requests for `logs` or `cloudtrail` to Keyspan. Use it with `perService` */
   readonly with?: readonly string[] | undefined;
+  /** leaves your own credentials and region in place. Use it with `perService` */
+  readonly keepAws?: boolean | undefined;
 }
 
 type Variables = Readonly<Record<string, string>>;
