@@ -94,6 +94,7 @@ describe('a running application', () => {
   test.each([
     ['FUNCTION_FAILED', /InternalException: .* could not queue the request for processing/],
     ['DEVICE_MEMORY', /InternalException: .* could not queue the request for processing/],
+    ['KEY_HANDLE_INVALID', /KeyUsageException: Key not found/],
     ['DEVICE_REMOVED', /ProviderException: The underlying Provider connection was lost/],
   ])("gets AWS's exception for CKR_%s, and can go on", async (code, exception) => {
     await failNextCall(scene.daemon, { call: 'C_Sign', code });

@@ -170,8 +170,8 @@ public final class Refusals {
     Key alias = Check.openStore().getKey("doomed", null);
     key.destroy();
     Check.fails(
-        InternalException.class,
-        "a session key was lost",
+        KeyUsageException.class,
+        "Key not found",
         () -> Check.mac(Mac.getInstance("AESCMAC", Check.HSM), alias));
     Check.equal(null, Check.openStore().getKey("doomed", null));
   }

@@ -70,7 +70,7 @@ public final class CallFailure extends RuntimeException {
   @Override
   public String getMessage() {
     String name = "CKR_" + CKR.name(code);
-    String text = reason.isEmpty() && code == CKR.KEY_HANDLE_INVALID ? KEY_GONE : reason;
+    String text = reason.isEmpty() && isKeyGone() ? KEY_GONE : reason;
     return text.isEmpty() ? name : text.trim() + " (" + name + ")";
   }
 
@@ -97,6 +97,14 @@ public final class CallFailure extends RuntimeException {
     return isSessionUnfit() && !is(CKR.SESSION_CLOSED) && !reason.endsWith(Protocol.AFTER_THE_CALL);
   }
 
+  private boolean isKeyGone() {
+    return is(
+            CKR.KEY_HANDLE_INVALID,
+            CKR.WRAPPING_KEY_HANDLE_INVALID,
+            CKR.UNWRAPPING_KEY_HANDLE_INVALID)
+        && !isForbidden;
+  }
+
   private boolean isClusterLost() {
     return is(CKR.DEVICE_ERROR, CKR.DEVICE_REMOVED, CKR.TOKEN_NOT_PRESENT)
         && !isThrottling
@@ -120,7 +128,10 @@ public final class CallFailure extends RuntimeException {
     if (reason.contains(AVAILABILITY)) {
       return internal("Key " + reason.substring(reason.indexOf(AVAILABILITY)));
     }
-    RuntimeException exception = internal(isThrottling ? THROTTLED : getReason());
+    RuntimeException exception =
+        isKeyGone()
+            ? new KeyUsageException("Key not found: " + getReason())
+            : internal(isThrottling ? THROTTLED : getReason());
     exception.initCause(this);
     return exception;
   }
