@@ -53,6 +53,10 @@ interface LogService {
   readonly actions: LogActions;
   /** its error for a parameter that violates the model */
   readonly invalid: ErrorCode;
+  /** whether that error quotes the value, as it does by default */
+  readonly isQuoting?: boolean;
+  /** its own checks, which come before those of the model */
+  readonly checkFirst?: (given: unknown) => void;
 }
 
 interface Request extends ServiceRequest {
@@ -95,7 +99,7 @@ export function createLogService(
 }
 
 function parse(
-  { title, actions, invalid }: LogService,
+  { title, actions, invalid, isQuoting = true, checkFirst }: LogService,
   name: string,
   given: unknown,
 ): Omit<Request, 'caller' | 'call'> {
@@ -104,8 +108,10 @@ function parse(
     const known = Object.keys(actions).join(', ');
     throw missingAction(name, `Of ${title}, it has only ${known}.`);
   }
+  checkFirst?.(given);
   try {
-    const params = parseStructure(getPlan(declared.request), given ?? {}, 'json') as never;
+    const plan = getPlan(declared.request);
+    const params = parseStructure(plan, given ?? {}, 'json', { isQuoting }) as never;
     return { declared, params, rules: { logs: Object.keys(declared.request) } };
   } catch (error) {
     throw isKeyspanError(error, 'ValidationException')

@@ -3,6 +3,7 @@ import type { AwsOperations } from '../endpoint/service.js';
 import { createLogService, type LogActions, type LogParts } from './action.js';
 import { DESCRIBE_ACTIONS } from './describe.js';
 import { SETTING_ACTIONS } from './group-settings.js';
+import { checkNameLengths } from './log-groups.js';
 import { EVENT_ACTIONS } from './log-events.js';
 
 export const LOGS_ACTIONS: LogActions = {
@@ -19,6 +20,8 @@ export const logsService = (options: LogParts & AuditOptions): AwsOperations =>
       title: 'CloudWatch Logs',
       actions: LOGS_ACTIONS,
       invalid: 'InvalidParameterException',
+      isQuoting: false,
+      checkFirst: checkNameLengths,
     },
     options,
   );

@@ -52,6 +52,7 @@ function describeGroup(name: string, all: readonly LogStream[], caller: AwsCalle
     logGroupName: name,
     creationTime: times.length > 0 ? Math.min(...times) : undefined,
     metricFilterCount: 0,
+    bearerTokenAuthenticationEnabled: false,
     arn: `${formatGroupArn(caller, name)}:*`,
     storedBytes: summaries.reduce((sum, { bytes }) => sum + bytes, 0),
     logGroupClass: 'STANDARD',

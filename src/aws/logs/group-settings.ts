@@ -1,4 +1,5 @@
 // The actions that Terraform's aws_cloudwatch_log_group needs.
+import { parseArn } from '../../core/arn.js';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import {
@@ -6,6 +7,7 @@ import {
   integer,
   list,
   map,
+  pattern,
   required,
   string,
   type Fields,
@@ -41,7 +43,8 @@ const TAG_KEY = string({ min: 1, max: 128 });
 const TAGS = map(TAG_KEY, string({ max: 256 }), { max: TAGS_MAX });
 const KMS_KEY = string({ max: 256 });
 const BY_NAME = { logGroupName: required(GROUP_NAME) };
-const BY_EITHER = { logGroupName: GROUP_NAME, resourceIdentifier: GROUP_IDENTIFIER };
+const RESOURCE = string({ min: 1, max: 2_048, pattern: pattern('[\\w#+=/:,.@\\-\\*]*') });
+const BY_EITHER = { logGroupName: GROUP_NAME, resourceIdentifier: RESOURCE };
 const BY_ARN = { resourceArn: required(GROUP_IDENTIFIER) };
 
 const NAMING = ['logGroupName', 'logGroupIdentifier', 'resourceArn', 'resourceIdentifier'] as const;
@@ -53,6 +56,9 @@ function getName(
   allowOne(params, ...NAMING);
   const [given] = NAMING.flatMap((field) => params[field] ?? []);
   if (given === undefined) throw invalidParameter('The request names no log group.');
+  if (params.resourceIdentifier !== undefined && !parseArn(given)) {
+    throw new KeyspanError('ValidationException', `Failed to parse ${given} to ARN`);
+  }
   return toGroupName(given, caller);
 }
 
@@ -74,9 +80,11 @@ async function findImplied(parts: LogParts, name: string, caller: AwsCaller) {
   return streams.length > 0 ? newRecord(parts, name) : undefined;
 }
 
-function requireKeyArn(arn: string): void {
+/** @param awsMessage AWS's text, if it differs from that of CreateLogGroup */
+function requireKeyArn(arn: string, awsMessage?: string): void {
   if (/^arn:[\w-]+:kms:[\w-]+:\d{12}:(?:key|alias)\/./.test(arn)) return;
-  throw invalidParameter('Specified KMS Key Id is not in ARN format.');
+  const message = 'Specified KMS Key Id is not in ARN format.';
+  throw new KeyspanError('InvalidParameterException', message, { awsMessage });
 }
 
 function addTags(group: GroupRecord, added: Iterable<readonly [string, string]>): GroupRecord {
@@ -184,7 +192,7 @@ export const SETTING_ACTIONS: LogActions = {
     'AssociateKmsKey',
     { ...BY_EITHER, kmsKeyId: required(KMS_KEY) },
     (group, { kmsKeyId }, context) => {
-      requireKeyArn(kmsKeyId);
+      requireKeyArn(kmsKeyId, 'The specified KMS Key Id could not be found.');
       checkKey(context, group.logGroupName, kmsKeyId);
       return { ...group, kmsKeyId };
     },

@@ -8,9 +8,14 @@ import { findRecord, noSuchGroup } from './group-records.js';
 import type { StreamSummary } from './hsm-log.js';
 import type { LogHost } from './log-host.js';
 
-export const GROUP_NAME = string({ min: 1, max: 512, pattern: pattern('[\\.\\-_/#A-Za-z0-9]+') });
+const NAME_MAX = 512;
+export const GROUP_NAME = string({
+  min: 1,
+  max: NAME_MAX,
+  pattern: pattern('[\\.\\-_/#A-Za-z0-9]+'),
+});
 export const GROUP_IDENTIFIER = string({ min: 1, max: 2_048, pattern: pattern('[\\w#+=/:,.@-]*') });
-export const STREAM_NAME = string({ min: 1, max: 512, pattern: pattern('[^:*]*') });
+export const STREAM_NAME = string({ min: 1, max: NAME_MAX, pattern: pattern('[^:*]*') });
 export const GROUP_CLASS = oneOf('STANDARD', 'INFREQUENT_ACCESS', 'DELIVERY');
 export const NEXT_TOKEN = string({ min: 1 });
 /** A request names its group in one of these fields. */
@@ -34,6 +39,16 @@ export const invalidParameter = (message: string): KeyspanError =>
 
 export const invalidToken = (): KeyspanError =>
   invalidParameter('The specified nextToken is invalid.');
+
+/** @throws KeyspanError InvalidParameterException if a group's or a stream's name is too long */
+export function checkNameLengths(given: unknown): void {
+  const { logGroupName, logStreamName } = (given ?? {}) as Readonly<Record<string, unknown>>;
+  const isTooLong = (name: unknown): boolean => typeof name === 'string' && name.length > NAME_MAX;
+  if (!isTooLong(logGroupName) && !isTooLong(logStreamName)) return;
+  throw invalidParameter(
+    `Invalid LogGroup or LogStream, both must have length less than or equal to ${NAME_MAX}.`,
+  );
+}
 
 /** @throws KeyspanError InvalidParameterException if the request has more than one of these */
 export function allowOne<P extends object>(params: P, ...names: (keyof P & string)[]): void {

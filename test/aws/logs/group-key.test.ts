@@ -4,6 +4,8 @@ import { LOCAL_ORIGIN, type AwsCaller } from '../../../src/aws/endpoint/service.
 import { logsService } from '../../../src/aws/logs/cloudwatch-logs.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
+import type { KeyspanError } from '../../../src/core/errors.js';
+import { getAwsMessage } from '../../../src/core/errors/aws-message.js';
 import { ACCOUNT, KmsFixture, OTHER_ROOT, REGION, ROOT } from '../../support/kms/kms-fixture.js';
 import { silentLog } from '../../support/silent-log.js';
 
@@ -38,8 +40,7 @@ function openLogs({ kms, store }: KmsFixture, { enforce }: { readonly enforce: b
       const result = await service.perform(action, params, caller, call);
       return { result, rules: (call.breaches ?? []).map(({ rule }) => rule) };
     } catch (error) {
-      const { code, message } = error as { code: string; message: string };
-      return { code, message };
+      return { code: (error as KeyspanError).code, message: getAwsMessage(error as KeyspanError) };
     }
   };
 }
@@ -233,4 +234,20 @@ test('a key must be a symmetric encryption key, whatever its state', async () =>
     code: 'InvalidParameterException',
     message: 'The specified KMS key is not a symmetric encryption key.',
   });
+});
+
+const INVALID = 'InvalidParameterException';
+
+test.each([
+  [BY_NAME, INVALID, /^The specified KMS Key Id could not be found\.$/],
+  [{ logGroupName: 'n'.repeat(513) }, INVALID, /^Invalid LogGroup or LogStream, both .* 512\.$/],
+  [{ resourceIdentifier: `${GROUP_ARN}?` }, INVALID, /: Value at 'resourceIdentifier' .* pattern/],
+  [{ resourceIdentifier: 'audit' }, 'ValidationException', /^Failed to parse audit to ARN$/],
+])("AssociateKmsKey refuses bad input in AWS's words (%#)", async (group, code, message) => {
+  await using at = await KmsFixture.open();
+  const logs = openLogs(at, { enforce: false });
+  await logs('CreateLogGroup', BY_NAME);
+  const refusal = await logs('AssociateKmsKey', { ...group, kmsKeyId: 'alias/audit' });
+  expect(refusal.code).toBe(code);
+  expect(refusal.message).toMatch(message);
 });
