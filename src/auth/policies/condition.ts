@@ -88,6 +88,12 @@ function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReada
 }
 
 /**
+ * A context has this key beside `key` if a service has filled in a value that the request left out.
+ * Null then treats `key` as absent, and the other operators compare its value.
+ */
+export const markAsDefault = (key: string): string => `default of ${key}`;
+
+/**
  * Whether the condition holds for a request. Pure.
  * @param effect that of its statement. A value that cannot be compared fails closed: it holds in a
  * Deny, and not in an Allow
@@ -102,7 +108,8 @@ export function holds(
   // a key without values is absent
   const isAbsent = given === undefined || given.length === 0;
   if (typeof tests === 'string') {
-    return tests === 'either' || (tests === 'absent') === isAbsent;
+    const isNull = isAbsent || context.get(markAsDefault(condition.key)) !== undefined;
+    return tests === 'either' || (tests === 'absent') === isNull;
   }
   if (isAbsent) {
     return condition.ifExists || quantifier === 'all' || (negated && quantifier === 'one');

@@ -16,6 +16,8 @@ export interface S3Context {
   readonly uploads: UploadRecords;
   readonly files: ObjectFiles;
   readonly dataKeys: DataKeys;
+  /** maps the ARN of a KMS alias to that of its key */
+  readonly findAliasTarget: (arn: string) => string | undefined;
   readonly identities: Identities;
   /** simulated time, in milliseconds since 1970 */
   readonly simulated: () => number;

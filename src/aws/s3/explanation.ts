@@ -7,14 +7,15 @@ import type { S3Context } from './context.js';
 import { SSE } from './encryption/customer-key.js';
 import { buildContext } from './encryption/data-keys.js';
 import { AWS_MANAGED_KEY, KMS_KEY_ID } from './encryption/encryption-headers.js';
+import { findKeyInUse } from './encryption/key-in-use.js';
 import { asKmsCaller, type KmsCaller } from './encryption/kms-calls.js';
 import type { Content } from './records/schemas.js';
 import type { Target } from './records/versions.js';
-import type { S3Caller } from './request.js';
 import { buildCheck, formatS3Denial } from './access/authorize.js';
 import {
-  describeEncryptionHeaders,
   describeExistingTags,
+  describeWriteEncryption,
+  KMS_KEY_CONDITION,
   toConditions,
 } from './access/conditions.js';
 import { isVpcEndpointKey } from '../../auth/request-origin.js';
@@ -59,7 +60,7 @@ export async function explainS3Access(
   const content = target && (await s3.versions.find(target))?.content;
   const conditions = readConditions(question);
   const implied = [
-    ...describeKeyHeaders(question, caller, bucket?.region ?? asking.region),
+    ...(target && action === 'PutObject' ? describeWrite(s3, question, target, asking) : []),
     ...describeExistingTags(content?.tags),
   ];
   const permission = { action, bucket: bucket ?? name, key, conditions };
@@ -103,11 +104,23 @@ function readQuestion({ action: given, resource, key: kmsKey, encryptionContext 
 const readConditions = ({ conditions }: PolicyQuestion): Conditions =>
   Object.entries(conditions).map(([name, values]) => [name.toLowerCase(), values]);
 
-/** A key in the question stands for the headers that ask for SSE-KMS with it. */
-function describeKeyHeaders({ key }: PolicyQuestion, caller: S3Caller, region: string): Conditions {
-  if (key === undefined) return [];
-  const headers = new Map(Object.entries({ [SSE]: 'aws:kms', [KMS_KEY_ID]: key }));
-  return toConditions(describeEncryptionHeaders({ headers, caller }, region));
+/**
+ * The condition keys for the encryption of a write. A key in the question stands for the headers
+ * that ask for SSE-KMS with it. The question's own conditions take precedence.
+ */
+function describeWrite(
+  s3: S3Context,
+  question: PolicyQuestion,
+  target: Target,
+  { principal: { account } }: KmsCaller,
+): Conditions {
+  const keyId = findWriteKey(question, target);
+  const isStated = readConditions(question).some(([name]) => name === KMS_KEY_CONDITION);
+  if (keyId === undefined || (isStated && question.key === undefined)) return [];
+  const named = question.key === undefined ? {} : { [SSE]: 'aws:kms', [KMS_KEY_ID]: question.key };
+  const headers = new Map<string, string>(Object.entries(named));
+  const keyArn = findKeyInUse(s3, keyId, { account, region: target.bucket.region });
+  return toConditions(describeWriteEncryption({ headers }, keyArn));
 }
 
 function explainCheck(check: ReturnType<typeof buildCheck>): PolicyExplanation {

@@ -28,7 +28,10 @@ import { findRoute, refuseOperation, requireUnderstood } from './routing.js';
 
 type Image = ReadonlyMap<string, Pick<Entry, 'key' | 'value'>>;
 
-export interface S3Options extends Pick<S3Context, 'simulated' | 'requiresTls' | 'step'> {
+export interface S3Options extends Pick<
+  S3Context,
+  'findAliasTarget' | 'simulated' | 'requiresTls' | 'step'
+> {
   readonly store: RecordStore;
   /** encrypts the data keys of SSE-S3 */
   readonly sealer: Sealer;
@@ -89,6 +92,7 @@ export class S3 implements AsyncDisposable {
       uploads: new UploadRecords(store, buckets, dropFiles),
       files,
       dataKeys: new DataKeys({ kms, sealer, bucketKeys: this.bucketKeys }),
+      findAliasTarget: options.findAliasTarget,
       identities,
       simulated,
       requiresTls,

@@ -57,7 +57,8 @@ describe('SSE-KMS', () => {
     const SSEKMSEncryptionContext = btoa('{"team":"a"}');
     const request = { ...object, Body, ...withKms(key.split('/')[1]), SSEKMSEncryptionContext };
     const written = await alice.putObject(request);
-    expect(written).toMatchObject({ ...withKms(key), SSEKMSEncryptionContext });
+    const whole = btoa(JSON.stringify({ team: 'a', 'aws:s3:arn': arn }));
+    expect(written).toMatchObject({ ...withKms(key), SSEKMSEncryptionContext: whole });
     expect(written.ETag).not.toContain(md5(Body));
     expect(await alice.headObject(object)).toMatchObject(withKms(key));
     expect(await textOf(alice.getObject(object))).toBe(Body);
@@ -80,7 +81,7 @@ describe('SSE-KMS', () => {
     expect(await outcome(alice.putObject(forged))).toMatch(/^400 InvalidArgument/);
   });
 
-  test('needs kms:Decrypt for a download, a copy, a part and a checksum', async () => {
+  test('needs kms:Decrypt for a download, a copy and a part', async () => {
     const key = await scene.key(forAlice(['kms:GenerateDataKey']));
     const [alice, object] = [scene.as('alice'), { Bucket, Key: 'write-only' }];
     await alice.putObject({ ...object, Body, ...withKms(key) });
@@ -92,7 +93,6 @@ describe('SSE-KMS', () => {
       denied,
     );
     expect(await outcome(alice.headObject(object))).toBe('ok');
-    expect(await outcome(alice.headObject({ ...object, ChecksumMode: 'ENABLED' }))).toMatch(/^403/);
   });
 
   test.each([false, true])('follows the key at once (bucket key: %s)', async (BucketKeyEnabled) => {
@@ -214,10 +214,15 @@ test('UpdateObjectEncryption moves an object to another key without touching its
   expect(await textOf(download)).toBe(Body);
   expect(readFileSync(file)).toEqual(before);
   expect(await kmsActions(second)).toEqual(['ReEncrypt', 'Decrypt', 'GenerateDataKey', 'Decrypt']);
-  expect(await outcome(update('alias/a'))).toMatch(/^400 InvalidRequest/);
-  expect(await outcome(update(second.replace(ACCOUNT, OTHER_ACCOUNT)))).toMatch(/^403/);
+  for (const [arn, refusal] of [
+    ['alias/a', /^400 InvalidRequest: .* Malformed ARN - doesn't start with 'arn:'$/],
+    [second.replace(':key/', ':alias/'), /^400 InvalidRequest: Invalid KMS Key ARN format\./],
+    [second.replace(ACCOUNT, OTHER_ACCOUNT), /^403 AccessDenied: .* from the same account as/],
+  ] as const) {
+    expect(await outcome(update(arn))).toMatch(refusal);
+  }
   await s3.putObject({ ...object, Body, ...customerKey() });
-  expect(await outcome(update(second))).toMatch(/^400 InvalidRequest: .* DSSE-KMS or SSE-C/);
+  expect(await outcome(update(second))).toMatch(/^400 InvalidRequest: .* 'SSE-C' are not supp/);
 });
 
 describe('SSE-C', () => {

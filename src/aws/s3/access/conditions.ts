@@ -1,11 +1,11 @@
 // S3's condition keys (Service Authorization Reference), in lower case.
-import { aliasArn, keyArn } from '../../../core/arn.js';
 import {
   getActionConditions,
   type ActionAttributes,
   type Conditions,
   type Tag,
 } from '../../../auth/policies/action-conditions.js';
+import { markAsDefault } from '../../../auth/policies/condition.js';
 import { TAGS } from '../../../auth/policies/service-authorization.js';
 import { SSE } from '../encryption/customer-key.js';
 import { KMS_KEY_ID } from '../encryption/encryption-headers.js';
@@ -57,17 +57,24 @@ export const describeRequest = ({ headers, query }: S3Request): Conditions =>
 
 const CUSTOMER_ALGORITHM = `${SSE}-customer-algorithm`;
 
-/** The keys for encryption. They come only from the headers, never from the bucket's default. */
-export function describeEncryptionHeaders(
-  { headers, caller }: Pick<S3Request, 'headers' | 'caller'>,
-  region: string,
+export const KMS_KEY_CONDITION = `s3:${KMS_KEY_ID}`;
+
+/**
+ * The keys for encryption. They repeat the headers, except that the KMS key is the one in use.
+ * @param keyArn undefined without SSE-KMS
+ */
+export function describeWriteEncryption(
+  { headers }: Pick<S3Request, 'headers'>,
+  keyArn: string | undefined,
 ): [string, string][] {
-  const names = [SSE, KMS_KEY_ID, CUSTOMER_ALGORITHM];
-  return names.flatMap((name): [string, string][] => {
+  const pairs = [SSE, CUSTOMER_ALGORITHM].flatMap((name): [string, string][] => {
     const value = headers.get(name);
-    if (value === undefined) return [];
-    return [[`s3:${name}`, name === KMS_KEY_ID ? toArn(value, region, caller) : value]];
+    return value === undefined ? [] : [[`s3:${name}`, value]];
   });
+  if (keyArn === undefined) return pairs;
+  pairs.push([KMS_KEY_CONDITION, keyArn]);
+  if (!headers.has(KMS_KEY_ID)) pairs.push([markAsDefault(KMS_KEY_CONDITION), 'true']);
+  return pairs;
 }
 
 /**
@@ -79,12 +86,6 @@ export const describeUploadEncryption = ({ headers }: S3Request, first: Pairs): 
     ...first.filter(([key]) => key !== `s3:${CUSTOMER_ALGORITHM}`),
     [`s3:${CUSTOMER_ALGORITHM}`, headers.get(CUSTOMER_ALGORITHM)],
   ]);
-
-/** Policies compare the KMS key with an ARN. An alias stays an alias. */
-function toArn(keyId: string, region: string, { principal }: S3Caller): string {
-  if (keyId.startsWith('arn:')) return keyId;
-  return (keyId.startsWith('alias/') ? aliasArn : keyArn)(region, principal.account, keyId);
-}
 
 const describeTags = (prefix: string, tags: readonly Tag[]): Conditions =>
   tags.map(({ key, value }) => [prefix + key.toLowerCase(), [value]]);

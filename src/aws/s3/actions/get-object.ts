@@ -7,10 +7,10 @@ import {
   readCustomerKey,
   type CustomerKey,
 } from '../encryption/customer-key.js';
-import { requireCustomerKey } from '../encryption/data-keys.js';
+import { describeContext, requireCustomerKey } from '../encryption/data-keys.js';
 import { describeEncryption, requireKmsTransport } from '../encryption/encryption-headers.js';
 import type { SecretKey } from '../encryption/secret-key.js';
-import { invalidRequest, s3Error } from '../errors.js';
+import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { OVERRIDES, readOverrides } from '../formats/metadata.js';
 import { checkReadConditions, isRangeCurrent, quote } from '../formats/preconditions.js';
 import { parsePartNumber, parseRange, type ByteRange } from '../formats/ranges.js';
@@ -52,6 +52,13 @@ export const openDataKey = (
   { bucket, key, content, customerKey }: ReadableObject,
 ): Promise<SecretKey> => s3.dataKeys.open({ bucket, key, caller }, content.encryption, customerKey);
 
+/** @returns undefined if KMS refuses to decrypt. A failure that a retry may overcome is thrown. */
+const tryOpenDataKey = (s3: S3Context, request: S3Request, found: ReadableObject) =>
+  openDataKey(s3, request, found).catch((error: unknown) => {
+    if (error instanceof S3Error && error.status < 500) return undefined;
+    throw error;
+  });
+
 /** The bytes that a request asks for. */
 interface Selection extends ByteRange {
   readonly isPartial: boolean;
@@ -59,7 +66,7 @@ interface Selection extends ByteRange {
   readonly part?: { readonly index: number; readonly manifest: Manifest };
 }
 
-/** GetObject and HeadObject. HeadObject needs the data key only for a checksum. */
+/** GetObject and HeadObject. Without the data key, HeadObject only lacks the checksum. */
 const readObject: Operation = (s3, request) =>
   retryIfReplaced(async () => {
     const overrides = readOverrides(request);
@@ -73,7 +80,8 @@ const readObject: Operation = (s3, request) =>
     const selected = await select(s3, request, found);
     const isGet = request.method === 'GET';
     const needsKey = isGet || (wantsChecksum && content.checksum);
-    using dataKey = needsKey ? await openDataKey(s3, request, found) : undefined;
+    const open = isGet ? openDataKey : tryOpenDataKey;
+    using dataKey = needsKey ? await open(s3, request, found) : undefined;
     const checksum = wantsChecksum && dataKey ? findChecksum(found, selected, dataKey) : undefined;
     const headers = {
       ...describeObject(s3, request, found),
@@ -143,6 +151,7 @@ function describeObject(s3: S3Context, request: S3Request, found: ReadableObject
     ...Object.fromEntries(content.metadata),
     ...validatorHeaders(found),
     ...describeEncryption(content.encryption, customerKey),
+    ...describeContext(found, content.encryption),
     'Accept-Ranges': 'bytes',
     'x-amz-storage-class': storageClass === 'STANDARD' ? undefined : storageClass,
     'x-amz-tagging-count': showsTags ? tags.length : undefined,

@@ -10,18 +10,19 @@ import {
 } from '../action.js';
 import { authorize, blocked } from '../access/authorize.js';
 import {
-  describeEncryptionHeaders,
   describeRequestTags,
+  describeWriteEncryption,
   toConditions,
 } from '../access/conditions.js';
 import type { S3Context } from '../context.js';
 import { S3Error } from '../errors.js';
+import { describeContext } from '../encryption/data-keys.js';
 import {
   chooseEncryption,
-  CONTEXT,
   describeEncryption,
   type EncryptionChoice,
 } from '../encryption/encryption-headers.js';
+import { findKeyInUse } from '../encryption/key-in-use.js';
 import { DEFAULT_ALGORITHM, type Algorithm } from '../formats/checksums.js';
 import { readMetadata, readStorageClass, requirePrivateAcl } from '../formats/metadata.js';
 import { quote, readWriteCondition, type WriteCondition } from '../formats/preconditions.js';
@@ -62,8 +63,10 @@ export async function beginWrite(
   const target = await openTarget(s3, request);
   requirePrivateAcl(request);
   const choice = chooseEncryption(request, target.bucket, s3);
+  const place = { account: request.caller.principal.account, region: target.bucket.region };
+  const keyArn = choice.type === 'SSE-KMS' ? findKeyInUse(s3, choice.keyId, place) : undefined;
   const conditions = [
-    ...toConditions(describeEncryptionHeaders(request, target.bucket.region)),
+    ...toConditions(describeWriteEncryption(request, keyArn)),
     ...describeRequestTags(attributes.tags),
   ];
   const condition = authorizeWrite(s3, request, target, { conditions, creates });
@@ -104,12 +107,12 @@ export function requireCustomerKeysAllowed(request: S3Request, { bucket, key }: 
 }
 
 export const describeChoice = (
-  request: S3Request,
+  target: Target,
   choice: EncryptionChoice,
   encryption: Encryption,
 ): ResponseHeaders => ({
   ...describeEncryption(encryption, choice.type === 'SSE-C' ? choice.key : undefined),
-  [CONTEXT]: request.headers.get(CONTEXT),
+  ...describeContext(target, encryption),
 });
 
 export const newVersionHeader = (version: Version | undefined): ResponseHeaders => ({
@@ -151,7 +154,7 @@ export async function writeObject(
     },
   );
   await discardUnused(s3, unused);
-  const headers = { ...newVersionHeader(version), ...describeChoice(request, choice, encryption) };
+  const headers = { ...newVersionHeader(version), ...describeChoice(target, choice, encryption) };
   return { ...written, version: version as Version, headers };
 }
 

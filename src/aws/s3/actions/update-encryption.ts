@@ -1,6 +1,7 @@
 import { parseArn } from '../../../core/arn.js';
 import { action, BODY_PARTS, VERSION, type S3Actions } from '../action.js';
-import { KMS_KEY_ID, requireKmsTransport } from '../encryption/encryption-headers.js';
+import { KMS_KEY_CONDITION } from '../access/conditions.js';
+import { requireKmsTransport } from '../encryption/encryption-headers.js';
 import { invalidRequest, S3Error, s3Error } from '../errors.js';
 import { readXmlBody } from '../formats/stated-checksums.js';
 import type { S3Request } from '../request.js';
@@ -10,6 +11,7 @@ async function readNewEncryption(
   request: S3Request,
 ): Promise<{ keyId: string; bucketKey: boolean }> {
   const root = await readXmlBody(request, 'ObjectEncryption');
+  if (root.children.length === 0) throw s3Error('MalformedXML');
   const element = root.find('SSE-KMS');
   if (!element || root.children.length > 1) {
     throw invalidRequest(
@@ -20,11 +22,16 @@ async function readNewEncryption(
   }
   const keyId = element.only('KMSKeyArn', 'BucketKeyEnabled').find('KMSKeyArn')?.text ?? '';
   const arn = parseArn(keyId);
+  if (!keyId.startsWith('arn:')) {
+    throw invalidRequest(
+      'Requests modifying object encryption configuration to SSE-KMS require a valid target kms ' +
+        "key arn: Malformed ARN - doesn't start with 'arn:'",
+    );
+  }
   if (arn?.service !== 'kms' || !arn.resource.startsWith('key/')) {
     throw invalidRequest(
-      "Requests that modify an object's encryption type to SSE-KMS require a valid AWS KMS key " +
-        'Amazon Resource Name (ARN). Confirm that you have a correctly formatted KMS key ARN in ' +
-        'your request, and then try again.',
+      'Invalid KMS Key ARN format. You must provide the full KMS Key ARN to make an ' +
+        'UpdateObjectEncryption request',
     );
   }
   return { keyId, bucketKey: element.find('BucketKeyEnabled')?.flag ?? false };
@@ -39,7 +46,7 @@ export const UPDATE_ENCRYPTION_ACTIONS: S3Actions = {
       requireKmsTransport(request, s3);
       await openBucket(s3, request);
       const { keyId, bucketKey } = await readNewEncryption(request);
-      const conditions = [[`s3:${KMS_KEY_ID}`, [keyId]]] as const;
+      const conditions = [[KMS_KEY_CONDITION, [keyId]]] as const;
       const found = await accessObject(s3, request, {
         action: 'UpdateObjectEncryption',
         conditions,
@@ -47,17 +54,12 @@ export const UPDATE_ENCRYPTION_ACTIONS: S3Actions = {
       const { bucket, key, version, content } = found;
       const stored = content.encryption;
       if (stored.type === 'SSE-C') {
-        throw invalidRequest(
-          "The UpdateObjectEncryption operation doesn't support source objects with the " +
-            'encryption type DSSE-KMS or SSE-C. Only source objects encrypted ' +
-            'with SSE-S3 or SSE-KMS are supported.',
-        );
+        throw invalidRequest("Source objects with encryption type 'SSE-C' are not supported.");
       }
       if (parseArn(keyId)?.account !== bucket.account) {
         throw new S3Error(
           'AccessDenied',
-          'The AWS KMS key in the request must be owned by the same account as the bucket. ' +
-            'Modify the request to specify a KMS key from the same account, and then try again.',
+          'The KMS key must be from the same account as the bucket',
         );
       }
       const context = stored.type === 'SSE-KMS' ? stored.context : [];

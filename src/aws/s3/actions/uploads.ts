@@ -3,7 +3,7 @@ import type { Conditions } from '../../../auth/policies/action-conditions.js';
 import { readPrincipal, type Principal } from '../../../auth/principal.js';
 import { action, CHECKSUM_ALGORITHM, NEW_OBJECT, query, type S3Actions } from '../action.js';
 import { authorize, lacksOnlyAllow } from '../access/authorize.js';
-import { describeEncryptionHeaders, describeUploadEncryption } from '../access/conditions.js';
+import { describeUploadEncryption, describeWriteEncryption } from '../access/conditions.js';
 import type { S3Context } from '../context.js';
 import { CUSTOMER_KEY_HEADERS, readCustomerKey } from '../encryption/customer-key.js';
 import { requireCustomerKey } from '../encryption/data-keys.js';
@@ -166,19 +166,20 @@ export const UPLOAD_ACTIONS: S3Actions = {
       const { target, choice } = await beginWrite(s3, request, { attributes, creates: false });
       const { dataKey, encryption } = await s3.dataKeys.create({ ...target, caller }, choice);
       dataKey[Symbol.dispose]();
+      const keyArn = encryption.type === 'SSE-KMS' ? encryption.keyArn : undefined;
       const UploadId = await s3.uploads.create(target, {
         initiatedAt: currentSecond(s3),
         initiator: caller.principal.arn,
         encryption,
         checksum,
-        conditions: describeEncryptionHeaders(request, target.bucket.region),
+        conditions: describeWriteEncryption(request, keyArn),
         replaces: (await s3.versions.find(target))?.content?.id ?? '',
         ...attributes,
       });
       const result = { Bucket: target.bucket.name, Key: target.key, UploadId };
       const kind = { [CHECKSUM_ALGORITHM]: checksum?.algorithm, [CHECKSUM_TYPE]: checksum?.type };
       return {
-        headers: { ...describeChoice(request, choice, encryption), ...kind },
+        headers: { ...describeChoice(target, choice, encryption), ...kind },
         body: formatResult('InitiateMultipartUploadResult', result),
       };
     },

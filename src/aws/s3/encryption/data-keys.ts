@@ -5,7 +5,7 @@ import { invalidArgument, invalidRequest, S3Error } from '../errors.js';
 import { bucketArn, objectArn } from '../records/buckets.js';
 import type { Encryption, KmsEncryption } from '../records/schemas.js';
 import type { Target } from '../records/versions.js';
-import type { S3Caller } from '../request.js';
+import type { ResponseHeaders, S3Caller } from '../request.js';
 import type { BucketKeys } from './bucket-keys.js';
 import { CUSTOMER_KEYS_MUST, type CustomerKey } from './customer-key.js';
 import {
@@ -39,6 +39,13 @@ export function buildContext(
 ): EncryptionContext {
   const arn = bucketKey ? bucketArn(target.bucket.name) : toArn(target);
   return { ...Object.fromEntries(context), [ARN_CONTEXT_KEY]: arn };
+}
+
+/** The header with an object's whole encryption context, if its writer has given one. */
+export function describeContext(target: Target, stored: Encryption): ResponseHeaders {
+  if (stored.type !== 'SSE-KMS' || stored.context.length === 0) return {};
+  const context = buildContext(target, { ...stored, bucketKey: stored.wrapped !== undefined });
+  return { [CONTEXT]: Buffer.from(JSON.stringify(context)).toString('base64') };
 }
 
 /** Creates, encrypts and decrypts the data keys of objects (src/aws/s3/DESIGN.md, "Keys"). */

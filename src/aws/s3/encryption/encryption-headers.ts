@@ -1,6 +1,6 @@
 import { decodeUtf8, parseBase64 } from '../../../core/bytes.js';
 import { tryOr } from '../../../core/fallback.js';
-import { invalidArgument, unsupported } from '../errors.js';
+import { invalidArgument, S3Error, unsupported } from '../errors.js';
 import type { Bucket } from '../records/buckets.js';
 import type { Encryption } from '../records/schemas.js';
 import { readChoice, type ResponseHeaders, type S3Request } from '../request.js';
@@ -79,10 +79,11 @@ function parseContext(header: string | undefined): [string, string][] {
   const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
   const pairs = isObject ? Object.entries(value) : [];
   if (isObject && pairs.every(([, one]) => typeof one === 'string')) return pairs;
-  throw invalidArgument(
-    CONTEXT,
+  throw new S3Error(
+    'InvalidArgument',
     `The header '${CONTEXT}' shall be Base64-encoded UTF-8 string holding JSON which represents ` +
       'a string-string map',
+    { details: { ArgumentName: CONTEXT, ArgumentValue: header } },
   );
 }
 
