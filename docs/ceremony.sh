@@ -71,7 +71,7 @@ await() {
 
 say 'Create a cluster and its first HSM'
 ID=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS \
-  --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb subnet-0cccccccccccccccc \
+  --subnet-ids subnet-0000000000000000a subnet-0000000000000000b subnet-0000000000000000c \
   --query Cluster.ClusterId --output text)
 await 'Clusters[].State' UNINITIALIZED
 aws cloudhsmv2 create-hsm --cluster-id "$ID" --availability-zone "${AWS_REGION}a"
@@ -149,7 +149,7 @@ aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY
 BACKUP=$(aws cloudhsmv2 describe-backups --filters clusterIds="$ID",states=READY \
   --query 'Backups[].[BackupId]' --output text | sed -n 1p)
 SECOND=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode FIPS --source-backup-id "$BACKUP" \
-  --subnet-ids subnet-0aaaaaaaaaaaaaaaa subnet-0bbbbbbbbbbbbbbbb \
+  --subnet-ids subnet-0000000000000000a subnet-0000000000000000b \
   --query Cluster.ClusterId --output text)
 await 'Clusters[].State' ACTIVE "$SECOND"
 aws cloudhsmv2 create-hsm --cluster-id "$SECOND" --availability-zone "${AWS_REGION}a"

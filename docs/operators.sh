@@ -126,7 +126,7 @@ BACKUP=$(aws cloudhsmv2 describe-backups --filters "clusterIds=$ID,states=READY"
   --query 'Backups[].[BackupId]' --output text | sed -n 1p)
 MODE=$(keyspan backup list --json | jq -r --arg id "$BACKUP" '.[] | select(.id == $id).mode')
 RELATED=$(aws cloudhsmv2 create-cluster --hsm-type hsm2m.medium --mode "$MODE" \
-  --source-backup-id "$BACKUP" --subnet-ids subnet-0ddddddddddddddd subnet-0eeeeeeeeeeeeeee \
+  --source-backup-id "$BACKUP" --subnet-ids subnet-0000000000000000a subnet-0000000000000000b \
   --query Cluster.ClusterId --output text)
 await ACTIVE describe "$RELATED" 'Clusters[].State'
 add_hsms "$RELATED" 2

@@ -44,7 +44,7 @@ export async function ceremony({ client, home, folder }) {
   const wanted = {
     HsmType: 'hsm2m.medium',
     Mode: 'FIPS',
-    SubnetIds: ['subnet-0000000a', 'subnet-0000000b', 'subnet-0000000c'],
+    SubnetIds: ['subnet-0000000000000000a', 'subnet-0000000000000000b', 'subnet-0000000000000000c'],
   };
   const { Cluster } = await client.send(new sdk.CreateClusterCommand(wanted));
   const { ClusterId } = Cluster;

@@ -27,7 +27,7 @@ export const ERRORS = {
   UnrecognizedClientException: 'unknown caller',
   ValidationException: 'a parameter of the request is invalid',
   // AWS: CloudHSM
-  CloudHsmAccessDeniedException: 'the caller is not allowed to do this',
+  CloudHsmAccessDeniedException: 'the caller lacks an EC2 permission that CloudHSM needs',
   CloudHsmInternalFailureException: 'an internal error; the request can be retried',
   CloudHsmInvalidRequestException:
     "the request is invalid or unsupported, or the resource's current state does not allow it",

@@ -83,22 +83,28 @@ export function buildChecks(
   }));
 }
 
+/** How a service's denials differ from the usual ones. */
+interface DenialStyle {
+  readonly code?: ErrorCode;
+  readonly format?: typeof formatDenial;
+}
+
 /**
  * Evaluates the caller's identity-based policies.
  * @param needed all permissions of the request, so that a denial can name every missing one
- * @throws DeniedError with the code given in `denied`
+ * @throws DeniedError
  */
 export function authorize(
   parts: AccessParts,
   needed: Permission | readonly Permission[],
   caller: AccessCaller,
-  denied: ErrorCode = 'AccessDeniedException',
+  { code = 'AccessDeniedException', format = formatDenial }: DenialStyle = {},
 ): void {
   const checks = buildChecks(parts, [needed].flat(), caller);
   for (const check of checks) parts.identities?.observer?.note(check);
   for (const { request, policies } of checks) {
     const decision = evaluate(request, policies);
     if (decision.allowed) continue;
-    throw new DeniedError(denied, formatDenial(request, decision), explainDenial(checks));
+    throw new DeniedError(code, format(request, decision), explainDenial(checks));
   }
 }

@@ -5,6 +5,7 @@ import {
 } from '../../auth/policies/action-conditions.js';
 import type { ActionAccess } from '../../auth/policies/service-authorization.js';
 import { authorize, type Permission } from '../../auth/policies/account-access.js';
+import { formatDenial, formatRefusal } from '../../auth/policies/denial.js';
 import type { NetworkPlace } from '../../auth/rules/dependent-permissions.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { ownClusters } from './clusters.js';
@@ -51,7 +52,7 @@ function toArn(name: string | undefined, { principal, region }: AwsCaller): stri
 
 /**
  * Evaluates the caller's policies.
- * @throws CloudHsmAccessDeniedException
+ * @throws AccessDeniedException, and not the CloudHsmAccessDeniedException of AWS's model
  */
 export async function authorizeRequest(
   parts: CloudHsmParts,
@@ -77,8 +78,12 @@ export async function authorizeRequest(
     const tagging = permission(access.tagging, newResourceArn(named, caller), { requestTags });
     needed.push({ ...tagging, pattern: tagging.resource });
   }
-  authorize(parts, needed, caller, 'CloudHsmAccessDeniedException');
+  authorize(parts, needed, caller, { format: formatCloudHsmDenial });
 }
+
+/** CloudHSM does not mention the resource `*`. */
+const formatCloudHsmDenial: typeof formatDenial = (denial, reason) =>
+  denial.resource === '*' ? formatRefusal(denial, '', reason) : formatDenial(denial, reason);
 
 /**
  * Returns the tags of a resource. Another account's resources yield none, so that conditions reveal

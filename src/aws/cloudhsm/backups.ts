@@ -269,9 +269,9 @@ function backupByArn(
   arn: string | undefined,
   caller: AwsCaller,
 ): BackupRecord {
-  const id = /:backup\/(backup-\w+)$/.exec(arn ?? '')?.[1];
-  if (arn === undefined || id === undefined)
-    throw invalidRequest('ResourceArn is not the ARN of a backup.');
+  if (arn === undefined) throw invalidRequest('ResourceArn must not be null.');
+  const id = /:backup\/(backup-\w+)$/.exec(arn)?.[1];
+  if (id === undefined) throw invalidRequest('ResourceArn is not the ARN of a backup.');
   const record = requireBackup(parts, id, caller);
   if (backupArn(record, caller.principal.partition) === arn) return record;
   throw backupNotFound(arn);

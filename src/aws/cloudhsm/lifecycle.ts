@@ -16,6 +16,7 @@ import { noteRefusedChain } from './certificate-rule.js';
 import { describeClusterWithTags } from './clusters.js';
 import { applyModeRule } from './mode-rule.js';
 import { readTags } from './request-tags.js';
+import { applySubnetRule } from './subnet-rule.js';
 import {
   action,
   invalidRequest,
@@ -56,6 +57,7 @@ export const LIFECYCLE_ACTIONS: CloudHsmActions = {
         region: caller.region,
         hsmType: params.HsmType,
         subnetIds: params.SubnetIds,
+        checkPlainSubnets: (ids) => applySubnetRule(parts, { caller, call }, ids),
         retentionDays: retentionDays(params.BackupRetentionPolicy) ?? RETENTION_DEFAULT_DAYS,
         mode: params.Mode,
         source,

@@ -74,5 +74,5 @@ export const isOwnResource = (parts: CloudHsmParts, id: string, caller: AwsCalle
  * else
  */
 function requireResource(parts: CloudHsmParts, id: string, caller: AwsCaller): void {
-  if (!isOwnResource(parts, id, caller)) throw notFound(`The resource ${id} could not be found.`);
+  if (!isOwnResource(parts, id, caller)) throw notFound(`The resource '${id}' was not found.`);
 }

@@ -107,12 +107,9 @@ export const ec2Service = (options: Ec2Options): AwsOperations =>
         const network = await (await options.networks()).read(request.scope);
         const [subject] = listSubjects(request, network);
         request.resource = subject && formatArn(network, subject);
-        authorize(
-          options,
-          listPermissions(request, network),
-          request.caller,
-          'UnauthorizedOperation',
-        );
+        authorize(options, listPermissions(request, network), request.caller, {
+          code: 'UnauthorizedOperation',
+        });
         if (isInterfaceEndpoint(request))
           requireNetworkPermissions(options, { ...request, action: request.name });
       },

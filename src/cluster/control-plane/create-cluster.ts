@@ -6,22 +6,20 @@ import { dueAt, HSM1 } from '../records/cluster-states.js';
 import { createCallerCluster, createFromBackup } from './initial-records.js';
 import type { OpenedBackup } from '../backups/restoring.js';
 import type { RunningCluster } from '../running-cluster.js';
-import type { AccountRegion } from '../records/subnets.js';
 import { checkHsmType } from './hsm-types.js';
 import { listCounted, type CreationContext } from './options.js';
+import type { ClusterSubnets } from './placement.js';
 import { refused } from './refusals.js';
 import { readSourceBackup } from './source-backup.js';
 
 /** The parameters of CreateCluster. */
-export interface NewClusterRequest extends AccountRegion {
+export interface NewClusterRequest extends ClusterSubnets {
   readonly hsmType: string;
-  readonly subnetIds: readonly string[];
   readonly retentionDays: number;
   /** by default FIPS, or the mode of the source backup */
   readonly mode?: 'FIPS' | 'NON_FIPS' | undefined;
   /** the backup to create the cluster from */
   readonly source?: BackupRecord | undefined;
-  readonly networkType: 'IPV4' | 'DUALSTACK';
 }
 
 /** @throws KeyspanError CloudHsmInvalidRequestException */

@@ -14,7 +14,7 @@ import type { ClusterRecord } from '../records/cluster.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { BackupJobs } from './backup-jobs.js';
 import { UNSUPPORTED } from './hsm-types.js';
-import { refused, wrongState } from './refusals.js';
+import { refused } from './refusals.js';
 
 interface MigrationOptions {
   readonly jobs: Pick<BackupJobs, 'create'>;
@@ -39,7 +39,9 @@ export async function changeHsmType(
   const state = shownState(record, nowMs);
   const isRollback = hsmType === record.formerHsmType && nowMs < (record.rollbackUntilMs ?? 0);
   const isCancelled = isRollback && state === 'MODIFY_IN_PROGRESS';
-  if (state !== 'ACTIVE' && !isCancelled) throw wrongState(record, state);
+  if (state !== 'ACTIVE' && !isCancelled) {
+    throw refused(`Cluster ${record.id} is in state ${state} and cannot be modified.`);
+  }
   if (hsmType === record.hsmType) throw refused(`Cluster '${record.id}' already has that HsmType.`);
   if (!isRollback && !(record.hsmType === HSM1 && hsmType === HSM2)) throw refused(UNSUPPORTED);
   if (members.length >= LIMITS.hsms_per_cluster_max) {

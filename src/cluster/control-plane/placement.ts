@@ -22,7 +22,7 @@ import {
   type Eni,
 } from '../records/eni-addresses.js';
 import { requireCompatible, type AccountRegion, type Subnets } from '../records/subnets.js';
-import { refused } from './refusals.js';
+import { refused, unknownSubnet } from './refusals.js';
 
 /** A decision about the network. Commit `part` with the record that it is for, then dispose it. */
 export interface Placed<T> extends Disposable {
@@ -36,6 +36,8 @@ type HsmPlace = { readonly eniId: string; readonly eni: Eni };
 export interface ClusterSubnets extends AccountRegion {
   readonly subnetIds: readonly string[];
   readonly networkType: ClusterRecord['networkType'];
+  /** called before ids that EC2 never issued become plain subnets. It may refuse them */
+  readonly checkPlainSubnets?: ((ids: readonly string[]) => void) | undefined;
 }
 
 export interface HsmAddress {
@@ -61,11 +63,16 @@ export class Placement {
     this.#block = parts.block;
   }
 
-  /** @throws KeyspanError CloudHsmInvalidRequestException */
+  /**
+   * A repeated subnet counts once.
+   * @throws KeyspanError CloudHsmInvalidRequestException, CloudHsmResourceNotFoundException
+   */
   placeCluster(cluster: ClusterId, wanted: ClusterSubnets): Promise<Placed<ClusterPlace>> {
     return this.#place(wanted, async (network) => {
-      const known = findSubnets(network, wanted);
-      const subnets = known ?? (await this.#plain.of(wanted, wanted.subnetIds));
+      const subnetIds = [...new Set(wanted.subnetIds)];
+      const known = findSubnets(network, { ...wanted, subnetIds });
+      if (!known) wanted.checkPlainSubnets?.(subnetIds);
+      const subnets = known ?? (await this.#plain.of(wanted, subnetIds));
       const vpcId = subnets[0]?.vpcId ?? '';
       return {
         vpcId,
@@ -148,8 +155,11 @@ function findSubnets(
   if (networkType === 'DUALSTACK') {
     throw refused("DUALSTACK needs IPv6 addresses, which Keyspan's subnets do not have.");
   }
-  const found = subnetIds.map((id) => network.require('subnet', id));
-  const subnets = found.map(({ id, zone, vpcId }) => ({ id, az: zone, vpcId }));
-  requireCompatible(subnetIds, subnets);
+  const subnets = subnetIds.map((id) => {
+    const subnet = network.find('subnet', id);
+    if (!subnet) throw unknownSubnet(id);
+    return { id, az: subnet.zone, vpcId: subnet.vpcId };
+  });
+  requireCompatible(subnets);
   return subnets;
 }

@@ -13,3 +13,6 @@ export const unknownCluster = (id: string, region: string): KeyspanError =>
     'CloudHsmResourceNotFoundException',
     `Cluster '${id}' does not exist in ${region}.`,
   );
+
+export const unknownSubnet = (id: string): KeyspanError =>
+  new KeyspanError('CloudHsmResourceNotFoundException', `The subnet ID '${id}' does not exist`);

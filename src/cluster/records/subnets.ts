@@ -77,7 +77,7 @@ export class Subnets {
     const entries = await readAll(this.#store, KEYSPACE.subnets(place.account, place.region));
     const known = new Map(entries.map(({ value }) => [decode(value).id, decode(value)]));
     const named = ids.flatMap((id) => known.get(id) ?? []);
-    requireCompatible(ids, named);
+    requireCompatible(named);
     const zones = new Set(named.map(({ az }) => az));
     const vpcId = named[0]?.vpcId ?? newVpcId();
     const subnets: Subnet[] = [];
@@ -136,16 +136,11 @@ export class Subnets {
 
 /**
  * A cluster's subnets must be in one VPC, with at most one per zone.
- * @param known those of them that exist
  * @throws KeyspanError CloudHsmInvalidRequestException
  */
-export function requireCompatible(
-  ids: readonly string[],
-  known: readonly Omit<Subnet, 'prefix'>[],
-): void {
-  if (new Set(ids).size < ids.length) throw refused('A subnet is given twice.');
+export function requireCompatible(known: readonly Omit<Subnet, 'prefix'>[]): void {
   const vpcs = new Set(known.map(({ vpcId }) => vpcId));
-  if (vpcs.size > 1) throw refused('The subnets belong to different VPCs.');
+  if (vpcs.size > 1) throw refused('All the subnets provided must be in the same VPC.');
   const second = known.find(({ az }, at) => known.findIndex((one) => one.az === az) < at);
   if (!second) return;
   throw refused(

@@ -12,7 +12,7 @@ export const describeClusterGroup = (
   cluster: string,
 ): Pick<SecurityGroup, 'name' | 'description' | 'cluster'> => ({
   name: `cloudhsm-${cluster}-sg`,
-  description: `CloudHSM security group for ${cluster}`,
+  description: `Security group for CloudHSM cluster ${cluster}`,
   cluster,
 });
 

@@ -6,7 +6,7 @@ export type AwsRuleKind = 'principal' | 'permission' | 'partition' | 'request';
 
 /**
  * Why AWS might accept a request that breaks a rule in Keyspan.
- * `real-account`: a principal or a service-linked role may exist only in the real account.
+ * `real-account`: a principal, service-linked role or subnet may exist only in the real account.
  * `inferred`: no source states the rule.
  */
 type Doubt = 'real-account' | 'inferred';

@@ -9,6 +9,7 @@ import {
   PARTITION,
   type AwsRule,
 } from './aws-rule.js';
+import { BUILT_IN_SUBNETS } from './built-in-subnets.js';
 import { UNCERTAIN_AWS_RULES } from './uncertain-aws-rules.js';
 
 const MISSING = {
@@ -198,6 +199,18 @@ const CERTAIN_RULES = {
     reason: 'AWS has no default mode for this HSM type, whereas Keyspan assumes FIPS',
     advice: 'Pass Mode to CreateCluster, with the value FIPS or NON_FIPS.',
     source: "[a user's tests](https://github.com/RadiumGu/pix-proxy-samples)",
+  },
+  'cluster-subnet': {
+    kind: 'request',
+    doubt: 'real-account',
+    title: 'creating a cluster in a subnet that does not exist',
+    problem: 'CloudHSM refuses to create a cluster in a subnet that does not exist',
+    error: 'CloudHsmResourceNotFoundException',
+    reason: 'AWS accepts only subnets that exist in your account and region',
+    advice:
+      'Create the subnet with EC2 first. If it exists in your real account, let your tests pass ' +
+      `Keyspan's built-in subnets instead: ${BUILT_IN_SUBNETS.join(', ')}.`,
+    source: "AWS's tests for emulators",
   },
   'log-group-key': {
     ...LOG_KEY,

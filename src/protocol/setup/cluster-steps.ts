@@ -3,6 +3,7 @@ import type { CloudHsmCluster, CloudHsmHsm } from '../aws/cloudhsm.js';
 import { findDeletionObstacle, isServing } from '../cloudhsm/removal-rules.js';
 import type { BackupStatus } from '../keyspan/backup-actions.js';
 import type { HsmStatus } from '../keyspan/operator.js';
+import { BUILT_IN_SUBNETS } from '../rules/built-in-subnets.js';
 
 /** How to reach the CloudHSM API, as the root of a cluster's account and in its region. */
 export interface ClusterSteps {
@@ -26,8 +27,8 @@ export interface NewCluster {
   readonly subnets?: readonly string[] | undefined;
 }
 
-/** Two zones, as a key store needs. Each new id would reserve a block of addresses for good. */
-const SUBNETS = ['subnet-0000000000000000a', 'subnet-0000000000000000b'];
+/** Two zones, as a key store needs. */
+const SUBNETS = BUILT_IN_SUBNETS.slice(0, 2);
 
 export async function requestCluster(
   steps: ClusterSteps,

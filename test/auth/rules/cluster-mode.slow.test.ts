@@ -58,7 +58,7 @@ const SEND = `curl -sf "$AWS_ENDPOINT_URL" -H 'X-Amz-Target: BaldrApiService.Cre
   -H 'Content-Type: application/x-amz-json-1.1' --aws-sigv4 "aws:amz:$AWS_REGION:cloudhsm" \
   -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -d`;
 const create = (fields = ''): string =>
-  `${SEND} '{"HsmType": "hsm2m.medium", "SubnetIds": ["subnet-0000000a"]${fields}}'`;
+  `${SEND} '{"HsmType": "hsm2m.medium", "SubnetIds": ["subnet-0000000000000000a"]${fields}}'`;
 const BACKUP = 'backup=$(keyspan backup create --json | jq -r .id)';
 
 test.each(['check', 'check --enforce', 'run'])('%s accepts a restore without Mode', async (how) => {

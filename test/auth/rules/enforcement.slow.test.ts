@@ -58,6 +58,7 @@ test.each(BREACHES)(
 /** These need more than AWS requests to an account, so other files try them in each mode. */
 const TESTED_ELSEWHERE = {
   'enforcement-homes.slow.test.ts': ['key-store-permission'],
+  'cluster-subnet.slow.test.ts': ['cluster-subnet'],
   'stored-data.slow.test.ts': ['multi-prime-key'],
   'client-rules.slow.test.ts': ['token-attribute', 'zero-key-quorum', 'enforcement-login'],
   'no mode changes them': ['seeded-policy', 'missing-wait', 'authentication'],

@@ -98,7 +98,7 @@ test.each([
   const { ask } = await scene([denyIf(whole, 'false', 'Null')]);
   for (const { keys, name: action } of REFERENCE) {
     const refusal = await ask(action);
-    expect(refusal, action).toMatch(/^CloudHsmAccessDeniedException/);
+    expect(refusal, action).toMatch(/^AccessDeniedException/);
     expect(refusal.includes('explicit deny'), `${action}: ${refusal}`).toBe(keys.includes(key));
   }
 });
@@ -122,7 +122,7 @@ test('creating a cluster needs permission for the backup', async () => {
     `cloudhsm:TagResource on resource: arn:aws:cloudhsm:${REGION}:${ACCOUNT}:cluster/*`,
   );
   const untagged = { TagList: undefined, SourceBackupId: undefined };
-  expect(await ask('CreateCluster', untagged)).toContain('CreateCluster on resource: * because');
+  expect(await ask('CreateCluster', untagged)).toContain('cloudhsm:CreateCluster because');
   expect(await ask('CopyBackupToRegion', { BackupId: backup.id })).toMatch(/AccessDenied/);
 });
 
@@ -131,7 +131,7 @@ test('creating with tags needs permission to tag', async () => {
   const { ask } = await scene([{ ...allow(['cloudhsm:TagResource']), Condition }]);
   expect(await ask('TagResource')).toBe('done');
   const other = { TagList: [{ Key: 'env', Value: 'test' }] };
-  expect(await ask('TagResource', other)).toMatch(/^CloudHsmAccessDenied/);
+  expect(await ask('TagResource', other)).toMatch(/^AccessDeniedException/);
 });
 
 test.each([

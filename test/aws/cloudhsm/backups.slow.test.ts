@@ -198,6 +198,10 @@ describe('the backups of a caller', () => {
       400,
       { __type: INVALID.name, Message: 'ResourceArn is not the ARN of a backup.' },
     ]);
+    expect(await ask('GetResourcePolicy', {})).toMatchObject([
+      400,
+      { __type: INVALID.name, Message: 'ResourceArn must not be null.' },
+    ]);
   });
 
   test('create another cluster, which has the certificate and is active', async () => {

@@ -206,18 +206,23 @@ describe('tags', () => {
   });
 
   test.each([
-    [[{ Key: 'aws:x', Value: '' }], 'Tag keys that begin with aws: are reserved.'],
+    [
+      [{ Key: 'aws:x', Value: '' }],
+      'CloudHsmInvalidRequestException',
+      'The request is malformed because of invalid patterns in tag keys or values.',
+    ],
     [
       [
         { Key: 'a', Value: '1' },
         { Key: 'a', Value: '2' },
       ],
+      'CloudHsmTagException',
       'Duplicate tag key.',
     ],
-  ])('%j are refused', async (TagList, message) => {
+  ])('%j are refused', async (TagList, name, message) => {
     const input = { ResourceId: status.cluster.id, TagList };
     await expect(client.send(new sdk.TagResourceCommand(input))).rejects.toMatchObject({
-      name: 'CloudHsmTagException',
+      name,
       message,
     });
   });
@@ -227,7 +232,7 @@ describe('tags', () => {
     for (const ResourceId of ['cluster-aaaaaaaaaaa', 'backup-aaaaaaaaaaa']) {
       await expect(list({ ResourceId })).rejects.toMatchObject({
         ...unknown,
-        message: `The resource ${ResourceId} could not be found.`,
+        message: `The resource '${ResourceId}' was not found.`,
       });
     }
     const other = createClient('us-west-2');

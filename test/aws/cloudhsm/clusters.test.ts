@@ -127,9 +127,9 @@ test('refuses callers other than the root if no policies are known', async () =>
   const arn = `arn:aws:iam::${ACCOUNT}:user/alice`;
   const who = `User: ${arn} is not authorized to perform: cloudhsm`;
   await expect(ask(service, 'DescribeClusters', {}, buildCaller(arn))).rejects.toMatchObject({
-    code: 'CloudHsmAccessDeniedException',
+    code: 'AccessDeniedException',
     message:
-      `${who}:DescribeClusters on resource: * because no identity-based policy allows the ` +
+      `${who}:DescribeClusters because no identity-based policy allows the ` +
       'cloudhsm:DescribeClusters action',
   });
   const ResourceId = cluster.record.id;

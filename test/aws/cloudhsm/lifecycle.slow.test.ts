@@ -91,11 +91,6 @@ describe("a customer's cluster", () => {
     ['a retired type', { HsmType: 'hsm1.medium' }, 'Provided HsmType is not supported.'],
     ['an unknown type', { HsmType: 'hsm9.large' }, 'Provided HsmType is not supported.'],
     [
-      'a duplicate subnet',
-      { SubnetIds: ['subnet-aaaaaaaa', 'subnet-aaaaaaaa'] },
-      'A subnet is given',
-    ],
-    [
       'a retention period that is too short',
       { BackupRetentionPolicy: { Type: 'DAYS', Value: '6' } },
       'BackupRetentionPolicy must be 7 to 379 days.',
@@ -130,7 +125,7 @@ describe("a customer's cluster", () => {
     expect((await modify({})).json).toMatchObject({ __type: INVALID.name });
     expect((await modify({ HsmType: 'hsm2m.medium' })).json).toEqual({
       __type: INVALID.name,
-      Message: `Cluster '${ClusterId}' is in state UNINITIALIZED.`,
+      Message: `Cluster ${ClusterId} is in state UNINITIALIZED and cannot be modified.`,
     });
   });
 

@@ -58,7 +58,7 @@ describe('the HSM type', () => {
     await control.changeType(cluster, HSM2);
     expect(shown()).toBe(`MODIFY_IN_PROGRESS ${HSM2}`);
     await expect(control.changeType(cluster, HSM2)).rejects.toMatchObject({
-      message: `Cluster '${cluster.id}' is in state MODIFY_IN_PROGRESS.`,
+      message: `Cluster ${cluster.id} is in state MODIFY_IN_PROGRESS and cannot be modified.`,
     });
     clock.nowMs += STEP_TIMES_MS.modifyType;
     expect(shown()).toBe(`ACTIVE ${HSM2}`);

@@ -88,12 +88,15 @@ describe('a cluster in the subnets of EC2', () => {
     });
     for (const [wanted, message] of [
       [{ SubnetIds: [a, twin] }, /only one per zone/],
-      [{ SubnetIds: [a, ...other.SubnetIds] }, /different VPCs/],
-      [{ SubnetIds: [a, 'subnet-0123abcd'] }, /'subnet-0123abcd' does not exist/],
+      [{ SubnetIds: [a, ...other.SubnetIds] }, /must be in the same VPC/],
       [{ SubnetIds: [a], NetworkType: 'DUALSTACK' }, /IPv6/],
     ] as [object, RegExp][]) {
       await expect(account.create(wanted)).rejects.toMatchObject(refusal(message));
     }
+    await expect(account.create({ SubnetIds: [a, 'subnet-0123abcd'] })).rejects.toMatchObject({
+      name: 'CloudHsmResourceNotFoundException',
+      message: "The subnet ID 'subnet-0123abcd' does not exist",
+    });
     for (const IpAddress of ['10.42.1.5', '10.42.0.1', '127.0.0.9']) {
       await expect(account.createHsm(scene.cluster, { IpAddress })).rejects.toMatchObject(
         refusal(/outside the usable range/),
@@ -105,7 +108,7 @@ describe('a cluster in the subnets of EC2', () => {
   test('cannot be in a subnet of another region, or in a deleted one', async () => {
     const { SubnetIds: own } = await ec2.createNetwork('a');
     const refusal = {
-      name: 'CloudHsmInvalidRequestException',
+      name: 'CloudHsmResourceNotFoundException',
       message: `The subnet ID '${own[0]}' does not exist`,
     };
     const command = new CreateClusterCommand({

@@ -64,13 +64,9 @@ describe('subnets', () => {
     const subnets = subnetsOn();
     await subnets.of(HERE, [A]);
     await subnets.of(HERE, [B]);
-    await expect(subnets.of(HERE, [A, A])).rejects.toMatchObject({
-      ...INVALID,
-      message: 'A subnet is given twice.',
-    });
     await expect(subnets.of(HERE, [A, B])).rejects.toMatchObject({
       ...INVALID,
-      message: 'The subnets belong to different VPCs.',
+      message: 'All the subnets provided must be in the same VPC.',
     });
   });
 

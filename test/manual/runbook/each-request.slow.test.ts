@@ -11,7 +11,7 @@ import { step } from '../../support/step.js';
 const LONGEST_MS = 3_600_000;
 
 const SERVICES = {
-  cloudhsm: { throttling: 'ThrottlingException', denial: 'CloudHsmAccessDeniedException' },
+  cloudhsm: { throttling: 'ThrottlingException', denial: 'AccessDeniedException' },
   ec2: { throttling: 'RequestLimitExceeded', denial: 'UnauthorizedOperation' },
   kms: { throttling: 'ThrottlingException', denial: 'AccessDeniedException' },
 };

@@ -7,7 +7,7 @@ import { OpensslAuthorities } from '../cryptography/openssl-authorities.js';
 import { SINGLE_ATTEMPT } from './single-attempt.js';
 
 export const REGION = 'us-west-2';
-export const SUBNETS = ['subnet-fd54af9b', 'subnet-49a1bc00'];
+export const SUBNETS = ['subnet-0000000000000000a', 'subnet-0000000000000000b'];
 
 export interface AccountOptions extends DaemonOptions {
   /** the contents of keyspan.yaml */

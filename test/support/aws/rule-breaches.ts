@@ -28,7 +28,7 @@ export const createCluster = (actor: Actor, more = {}): Promise<unknown> =>
   actor.json('cloudhsm', 'CreateCluster', {
     HsmType: 'hsm2m.medium',
     Mode: 'FIPS',
-    SubnetIds: ['subnet-0123456a'],
+    SubnetIds: ['subnet-0000000000000000a'],
     ...more,
   });
 export const toStandard = (arn: string): string => arn.replace('aws-us-gov', 'aws');

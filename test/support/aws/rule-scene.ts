@@ -19,6 +19,7 @@ export const OPT_IN_RULES: readonly AwsRuleId[] = [
   'bucket-policy-principal',
   'multi-region-permission',
   'cluster-permission',
+  'cluster-subnet',
   'parameter-partition',
 ];
 

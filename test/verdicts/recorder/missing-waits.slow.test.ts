@@ -17,7 +17,7 @@ const FUNCTIONS = String.raw`
   cloudhsm() { send cloudhsm "BaldrApiService.$1" "$2"; }
   kms() { send kms "TrentService.$1" "$2"; }
   create_cluster() {
-    local subnets='"SubnetIds": ["subnet-0000000a", "subnet-0000000b"]'
+    local subnets='"SubnetIds": ["subnet-0000000000000000a", "subnet-0000000000000000b"]'
     cloudhsm CreateCluster '{"HsmType": "hsm2m.medium", "Mode": "FIPS", '"$subnets$1"'}' |
       jq -r .Cluster.ClusterId
   }

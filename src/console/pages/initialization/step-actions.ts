@@ -1,4 +1,5 @@
 import type { CloudHsmCluster } from '../../../protocol/aws/cloudhsm.js';
+import { BUILT_IN_SUBNETS } from '../../../protocol/rules/built-in-subnets.js';
 import { CA_OPTIONS } from '../../../protocol/setup/next-step.js';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import { waitFor } from '../../../protocol/setup/wait-for.js';
@@ -13,9 +14,6 @@ type Target = Pick<Cluster, 'id' | 'account' | 'region'>;
 
 const callAws = (place: Place, words: string, action: string, params: object) =>
   callCloudHsm(place, cloudHsmCommand(place, words), action, params);
-
-/** Keyspan accepts made-up subnets, and puts each into a zone of its own. */
-export const SUBNETS = ['a', 'b', 'c'].map((letter) => `subnet-0${letter.repeat(16)}`);
 
 /** The action ends once a live frame has the new cluster, so that the page can show it. */
 export function createCluster(place: Place, subnets: readonly string[]): Action<Cluster> {
@@ -120,7 +118,7 @@ export const activateCluster = ({ id }: Target, password: string): Action =>
 export function listAwsCommands(cluster: Cluster | undefined): string[] {
   const target = cluster ?? { ...(installation.value as Place), id: 'CLUSTER_ID' };
   return [
-    createCluster(target, SUBNETS).command,
+    createCluster(target, BUILT_IN_SUBNETS).command,
     createHsm(target, cluster?.zones[0] ?? `${target.region}a`).command,
     verifyIdentity(target).command,
     signWithOwnCa(target),

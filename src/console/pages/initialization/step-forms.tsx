@@ -1,3 +1,4 @@
+import { BUILT_IN_SUBNETS } from '../../../protocol/rules/built-in-subnets.js';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { SignedCsr } from '../../../protocol/keyspan/credential-actions.js';
 import type { CertificateReport } from '../../../protocol/console/api.js';
@@ -11,7 +12,7 @@ import { NewPasswordField } from '../users/new-password-field.js';
 import * as actions from './step-actions.js';
 
 export function CreateClusterForm() {
-  const subnets = useField(actions.SUBNETS.join(' '));
+  const subnets = useField(BUILT_IN_SUBNETS.join(' '));
   return (
     <ActionForm
       submit="Create the cluster"
