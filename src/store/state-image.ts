@@ -31,6 +31,7 @@ export const RESTORED_PREFIXES = [
   KEYSPACE.allKmsUsage,
   'kms-key-store-key/',
   'kms-wrapping-key/',
+  'kms-wrapping-turn/',
   'xks-key/',
   'xks-key-use/',
 ] as const;

@@ -17,18 +17,16 @@ import {
   invalidValue,
   malformed,
   StatementError,
+  unreadablePrincipal,
+  withKmsMessage,
 } from './policy-errors.js';
 import { indexStatements, type PolicyIndex } from './policy-index.js';
 import { readTemplate, removeVariables } from './policy-variables.js';
 import { isFederatedUser, readPrincipal, withoutPath } from '../principal.js';
-import type { PatternMatch, PrincipalMatch, Statement } from './statement.js';
+import type { PatternMatch, PolicyKind, PrincipalMatch, Statement } from './statement.js';
 import { hasWildcard } from './wildcard.js';
 
-/**
- * Key policies, bucket policies, other resource policies and the trust policies of roles name
- * principals. Identity policies, permissions boundaries and session policies do not.
- */
-export type PolicyKind = 'key' | 'bucket' | 'resource' | 'identity' | 'trust';
+export type { PolicyKind };
 
 export interface PolicyDocument {
   readonly statements: readonly Statement[];
@@ -57,7 +55,7 @@ const CLOUDFRONT_IDENTITY =
 
 /**
  * Parses and validates a new policy as AWS does.
- * @throws MalformedPolicyDocumentException
+ * @throws MalformedPolicyDocumentException; InvalidArnException for a key policy
  */
 export function parsePolicy(text: string, kind: PolicyKind): PolicyDocument {
   const document = parseSeededPolicy(text, kind);
@@ -105,7 +103,8 @@ export function parseSeededPolicy(text: string, kind: PolicyKind): PolicyDocumen
   // refuses duplicate fields, of which JSON.parse would keep the last and so drop a condition
   explainInput(
     () => parseInputJson(text),
-    (reason) => new ExplainedError('MalformedPolicyDocumentException', reason, SYNTAX),
+    (reason) =>
+      withKmsMessage(kind, new ExplainedError('MalformedPolicyDocumentException', reason, SYNTAX)),
   );
   const document = readPolicy(text, kind);
   validateDocument(document, kind);
@@ -123,7 +122,7 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   try {
     json = JSON.parse(text);
   } catch {
-    throw malformed(SYNTAX);
+    throw withKmsMessage(kind, malformed(SYNTAX));
   }
   const document = object(json, 'The policy');
   const unknown = findUnknownField(document, DOCUMENT_FIELDS);
@@ -135,7 +134,7 @@ function readPolicy(text: string, kind: PolicyKind): PolicyDocument {
   if (document['Id'] !== undefined) string(document['Id'], 'Id');
   const given = document['Statement'];
   const list: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (list.length === 0) throw malformed('The policy must have a statement.');
+  if (list.length === 0) throw withKmsMessage(kind, malformed('The policy must have a statement.'));
   const statements = list.map((one, at) => {
     try {
       return readStatement(one, { kind, version });
@@ -203,6 +202,11 @@ interface PolicyContext {
   readonly version: string;
 }
 
+interface StatementContext {
+  readonly kind: PolicyKind;
+  readonly variables: boolean;
+}
+
 function readStatement(given: unknown, { kind, version }: PolicyContext): Statement {
   const statement = object(given, 'A statement');
   const unknown = findUnknownField(statement, STATEMENT_FIELDS);
@@ -223,7 +227,7 @@ function readStatement(given: unknown, { kind, version }: PolicyContext): Statem
     principals: readPrincipals(statement, kind),
     actions: readActions(statement, kind),
     resources: readResources(statement, { kind, variables }),
-    conditions: readConditions(statement['Condition'], variables),
+    conditions: readConditions(statement['Condition'], { kind, variables }),
   };
 }
 
@@ -239,7 +243,9 @@ function readNegatable(
     throw malformed(`Policy statement must contain ${field.toLowerCase()}s.`);
   }
   if ((plain === undefined) === (negative === undefined)) {
-    throw new StatementError(`must have either ${field} or Not${field}`);
+    const error = new StatementError(`must have either ${field} or Not${field}`);
+    const isMissing = plain === undefined && field !== 'Principal';
+    throw isMissing ? withKmsMessage(kind, error, `Missing required field ${field}`) : error;
   }
   return { given: plain ?? negative, negated: plain === undefined };
 }
@@ -257,10 +263,7 @@ function readActions(statement: Json, kind: PolicyKind): PatternMatch {
   return buildPatternMatch(texts, patterns, { negated, variables: false });
 }
 
-function readResources(
-  statement: Json,
-  { kind, variables }: { readonly kind: PolicyKind; readonly variables: boolean },
-): PatternMatch {
+function readResources(statement: Json, { kind, variables }: StatementContext): PatternMatch {
   if (kind === 'trust') {
     // the resource of a trust policy is its role
     if (statement['Resource'] === undefined && statement['NotResource'] === undefined) {
@@ -347,10 +350,7 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
       texts.push(type === 'AWS' ? name : `${type} ${name}`);
       if (type !== 'AWS' || name === '*' || addPrincipal(name, arns, roots)) continue;
       if (kind === 'bucket' && CLOUDFRONT_IDENTITY.test(name)) continue;
-      const message =
-        kind === 'trust' ? `Invalid principal in policy: "AWS":"${name}"` : INVALID_PRINCIPALS;
-      const what = "has a principal that is not an account's id or the whole ARN of an identity";
-      throw new StatementError(what, name, message);
+      throw unreadablePrincipal(kind, name);
     }
   }
   const pathless = new Set([...arns].map(withoutPath));
@@ -371,7 +371,7 @@ function addPrincipal(name: string, arns: Set<string>, roots: Set<string>): bool
   return principal !== undefined;
 }
 
-function readConditions(given: unknown, variables: boolean): Condition[] {
+function readConditions(given: unknown, { kind, variables }: StatementContext): Condition[] {
   if (given === undefined) return [];
   return Object.entries(object(given, 'Condition')).flatMap(([operator, byKey]) =>
     Object.entries(object(byKey, 'Condition')).map(([key, value]) => {
@@ -379,7 +379,8 @@ function readConditions(given: unknown, variables: boolean): Condition[] {
       const condition = readCondition(operator, key, values, { variables });
       if (condition) return condition;
       const message = `The condition operator ${operator} is not supported.`;
-      throw new StatementError('has an unsupported condition operator', operator, message);
+      const what = 'has an unsupported condition operator';
+      throw withKmsMessage(kind, new StatementError(what, operator, message));
     }),
   );
 }

@@ -1,8 +1,9 @@
 // The errors of a malformed policy. Each has AWS's message, and a reason that says where to look.
-import { KeyspanError } from '../../core/errors.js';
-import { ExplainedError } from '../../core/errors/explained-error.js';
+import { KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { attachAwsMessage } from '../../core/errors/aws-message.js';
+import { ExplainedError, withAwsMessage } from '../../core/errors/explained-error.js';
 import type { Condition } from './condition.js';
-import type { Statement } from './statement.js';
+import type { PolicyKind, Statement } from './statement.js';
 
 /** A fault in a statement whose number is not known yet. */
 export class StatementError extends KeyspanError {
@@ -13,8 +14,13 @@ export class StatementError extends KeyspanError {
   /** the message of AWS's API, if it is another one */
   readonly apiMessage: string | undefined;
 
-  constructor(what: string, value?: unknown, apiMessage?: string) {
-    super('MalformedPolicyDocumentException', `A statement ${what}.`);
+  constructor(
+    what: string,
+    value?: unknown,
+    apiMessage?: string,
+    code: ErrorCode = 'MalformedPolicyDocumentException',
+  ) {
+    super(code, `A statement ${what}.`);
     this.what = what;
     this.value = value;
     this.apiMessage = apiMessage;
@@ -37,7 +43,12 @@ function quote(value: unknown): string {
  * @param at the statement's index
  */
 export function inStatement(at: number, error: KeyspanError): KeyspanError {
-  const place = `Statement ${at + 1}`;
+  const placed = addPlace(`Statement ${at + 1}`, error);
+  attachAwsMessage(placed, error.awsMessage);
+  return placed;
+}
+
+function addPlace(place: string, error: KeyspanError): KeyspanError {
   if (!(error instanceof StatementError)) {
     return new ExplainedError(error.code, `${place}: ${error.message}`, error.message);
   }
@@ -65,6 +76,24 @@ export const describeUnknownField = (name: string): string =>
 
 export const malformed = (message: string): KeyspanError =>
   new KeyspanError('MalformedPolicyDocumentException', message);
+
+/** KMS says less about some faults of a policy than the other services, and by default nothing. */
+export const withKmsMessage = (kind: PolicyKind, error: KeyspanError, message = ''): KeyspanError =>
+  kind === 'key' ? withAwsMessage(error, message) : error;
+
+const ROLE_WITHOUT_SESSION = /^arn:[^:]+:sts::\d{12}:assumed-role\/[^/]+\/?$/;
+
+/** The error for a principal of the type AWS that names no account or identity. */
+export function unreadablePrincipal(kind: PolicyKind, name: string): KeyspanError {
+  const what = "has a principal that is not an account's id or the whole ARN of an identity";
+  if (kind === 'key' && ROLE_WITHOUT_SESSION.test(name)) {
+    const message = 'An ARN in the specified key policy is invalid.';
+    return new StatementError(what, name, message, 'InvalidArnException');
+  }
+  const message =
+    kind === 'trust' ? `Invalid principal in policy: "AWS":"${name}"` : INVALID_PRINCIPALS;
+  return new StatementError(what, name, message);
+}
 
 export const invalidField = (field: string, value: unknown, apiMessage?: string): KeyspanError =>
   new StatementError(`has an invalid ${field}`, value, apiMessage);

@@ -120,3 +120,9 @@ export function matchesElement(
   }
   return match.negated;
 }
+
+/**
+ * Key policies, bucket policies, other resource policies and the trust policies of roles name
+ * principals. Identity policies, permissions boundaries and session policies do not.
+ */
+export type PolicyKind = 'key' | 'bucket' | 'resource' | 'identity' | 'trust';

@@ -113,10 +113,11 @@ export class CloudHsmConnector
     const cluster = this.find(store);
     // the connection attempt reports this later, as a ConnectionErrorCode
     if (!cluster && step === 'connect') return;
-    if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`);
+    if (!cluster) throw refusal('NotFound', `There is no cluster ${place.cluster}.`, '');
     const state = shownState(cluster.record, this.#options.steady());
     if (state !== 'ACTIVE') {
-      const error = refusal('NotActive', `The cluster ${cluster.id} is ${state}.`);
+      const message = `The cluster ${cluster.id} is ${state}.`;
+      const error = refusal('NotActive', message, 'Cluster is not active.');
       throw isActivated(cluster.record) ? markPremature(error) : error;
     }
     if (cluster.mtls.isEnforced) {
@@ -239,8 +240,8 @@ export class CloudHsmConnector
 
 type RefusalReason = 'InUse' | 'NotActive' | 'NotFound' | 'NotRelated';
 
-const refusal = (why: RefusalReason, message: string): KeyspanError =>
-  new KeyspanError(`CloudHsmCluster${why}Exception`, message);
+const refusal = (why: RefusalReason, message: string, awsMessage?: string): KeyspanError =>
+  new KeyspanError(`CloudHsmCluster${why}Exception`, message, { awsMessage });
 
 /** The certificates' fingerprints, which ignore line wrapping. AWS accepts only PEM here. */
 function fingerprints(pem: string): string {

@@ -12,7 +12,10 @@ export const KMS_LIMITS = {
   /** the length of the chain from an enclave's certificate to the root */
   attestation_certificates_max: 8,
   kms_tags_max: 50,
-  kms_policy_max_bytes: 32_768,
+  /** as KMS counts them, without white space */
+  kms_policy_max_chars: 32_768,
+  /** with white space */
+  kms_policy_text_max_chars: 131_072,
   policy_cache_max: 512,
   /** cached actions per policy, and cached resources per action */
   policy_actions_max: 64,
@@ -50,6 +53,8 @@ export const KMS_LIMITS = {
   /** writes per commit when deleting a key; larger deletions take several commits */
   kms_removal_writes_max: 64,
   kms_import_token_days: 1,
+  /** the key pairs of one size that GetParametersForImport hands out in turn */
+  kms_wrapping_keys: 8,
   /** imported HMAC material, as at AWS */
   kms_hmac_material_max_bytes: 128,
   kms_material_validity_max_days: 365,

@@ -26,7 +26,7 @@ export const POLICY_QUESTION = object({
   /** where a key is that no ARN names; by default the installation's region */
   region: optional(text({ max: 32, pattern: REGION })),
   /** JSON; stands in for the key's policy, for this question only */
-  keyPolicy: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
+  keyPolicy: optional(text({ min: 0, max: LIMITS.kms_policy_text_max_chars })),
   encryptionContext: orElse(mapOf(value), {}),
   /** values of condition keys, which override computed ones */
   conditions: orElse(mapOf(list(value, { min: 1, max: LIMITS.explained_values_max })), {}),

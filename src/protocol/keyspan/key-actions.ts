@@ -103,7 +103,7 @@ export const KEY_ACTIONS = {
        * The request fails unless this is stored: for PutKeyPolicy and UpdateKeyDescription the
        * text, and for DeleteAlias the id of the alias's key
        */
-      replaces: optional(text({ min: 0, max: LIMITS.kms_policy_max_bytes })),
+      replaces: optional(text({ min: 0, max: LIMITS.kms_policy_text_max_chars })),
     }),
     // the action's result, with blobs in base64
     returns<Readonly<Record<string, unknown>>>(),

@@ -231,6 +231,15 @@ const CERTAIN_RULES = {
     advice: 'Generate a new RSA key with two primes, which is the default in OpenSSL.',
     source: 'KMS guide, "Requirements for imported key material". The error code is inferred',
   },
+  'ml-dsa-import': {
+    kind: 'request',
+    title: 'an ML-DSA key for imported material',
+    problem: 'KMS refuses to create an ML-DSA key for imported material',
+    error: 'ValidationException',
+    reason: 'KMS does not import ML-DSA keys, although its API reference allows it',
+    advice: 'Omit Origin, so that KMS generates the key. A seed can give a test fixed material.',
+    source: 'two independent recordings of AWS',
+  },
   'impossible-replica': {
     kind: 'request',
     title: 'a replica in another partition, or in a region that does not exist',

@@ -179,15 +179,6 @@ export const UNCERTAIN_AWS_RULES = {
     advice: 'Make sure that your account has enabled the region.',
     source: 'KMS API reference, ReplicateKey',
   },
-  'ml-dsa-import': {
-    kind: 'request',
-    outcome,
-    title: 'an ML-DSA key for imported material',
-    problem: 'KMS may refuse to create an ML-DSA key for imported material',
-    reason: 'AWS refused such a key in September 2026, although its API reference allows it',
-    advice: 'Try CreateKey on AWS before you depend on importing an ML-DSA key.',
-    source: 'a recording of AWS',
-  },
   'ed25519-wrapping': {
     kind: 'request',
     outcome,

@@ -26,12 +26,7 @@ function namesSourceByAlias({ action, params = {} }: ApiCallEvent): boolean {
 export function* findUncertainties(event: ApiCallEvent): Iterable<AwsBreach> {
   const { action, caller, params = {} } = event;
   const { region } = caller;
-  const {
-    ReplicaRegion: replica,
-    KeyStorePassword: password,
-    KeySpec: spec,
-    Origin: origin,
-  } = params;
+  const { ReplicaRegion: replica, KeyStorePassword: password } = params;
   if (!isKnownRegion(region)) {
     yield { rule: 'unknown-region', subject: `a request to the unknown region ${region}` };
   }
@@ -41,12 +36,6 @@ export function* findUncertainties(event: ApiCallEvent): Iterable<AwsBreach> {
   }
   if (typeof replica === 'string' && needsOptIn(replica)) {
     yield { rule: 'replica-region', subject: `replicating a key from ${region} to ${replica}` };
-  }
-  if (origin === 'EXTERNAL' && typeof spec === 'string' && spec.startsWith('ML_DSA_')) {
-    yield {
-      rule: 'ml-dsa-import',
-      subject: `creating a key of spec ${spec} for imported material`,
-    };
   }
   if (typeof password === 'string' && /[^A-Za-z0-9]/.test(password)) {
     yield { rule: 'kmsuser-password', subject: 'a kmsuser password with punctuation' };

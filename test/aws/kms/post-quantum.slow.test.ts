@@ -75,7 +75,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
       `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`,
     );
     expect(await at.refused('Sign', { ...request, MessageType: 'EXTERNAL_MU' })).toBe(
-      'ValidationException: Digest is invalid length for algorithm ML_DSA_SHAKE_256.',
+      'ValidationException: External Mu is invalid length for algorithm ML_DSA_SHAKE_256.',
     );
     expect(await at.refused('Sign', { ...request, SigningAlgorithm: 'ECDSA_SHA_256' })).toBe(
       `InvalidKeyUsageException: Algorithm ECDSA_SHA_256 is incompatible with key spec ${spec}.`,

@@ -61,8 +61,14 @@ export const BREACHES: [AwsRuleId, RegExp, Story][] = [
     ({ root, KeyId, app, absent }) => root.grant(KeyId, app, { RetiringPrincipal: absent }),
   ],
   [
+    'ml-dsa-import',
+    /^ValidationException: KeySpec ML_DSA_44 is not supported for Origin EXTERNAL$/,
+    ({ root }) =>
+      root.createKey({ KeySpec: 'ML_DSA_44', KeyUsage: 'SIGN_VERIFY', Origin: 'EXTERNAL' }),
+  ],
+  [
     'impossible-replica',
-    /^ValidationException: eu-west-1 is not a valid replica region/,
+    /^ValidationException: Region eu-west-1 is not a valid Region/,
     async ({ root }) => {
       const KeyId = await root.createKey({ MultiRegion: true });
       await root.kms('ReplicateKey', { KeyId, ReplicaRegion: 'eu-west-1' });

@@ -163,10 +163,10 @@ const SECRET_BYTES: Partial<Record<VaultKeySpec, number>> = { AES_256: 32, HMAC_
 
 let pairs = 0;
 
-/** An RSA_2048 pair in DER. Successive calls cycle through four pairs. */
+/** An RSA_2048 pair in DER. Successive calls cycle through eight pairs, as a pool has. */
 function wrappingPair(): { readonly privateKey: Buffer; readonly publicKey: Buffer } {
   pairs += 1;
-  const { publicKey, privateKey } = rsaPair(2_048, pairs % 4);
+  const { publicKey, privateKey } = rsaPair(2_048, pairs % 8);
   return {
     privateKey: privateKey.export({ format: 'der', type: 'pkcs8' }),
     publicKey: publicKey.export({ format: 'der', type: 'spki' }),

@@ -18,7 +18,6 @@ test.each([
   [{ ReplicaRegion: 'eu-west-1' }, []],
   // a certain rule refuses this one
   [{ ReplicaRegion: 'us-esat-1' }, []],
-  [{ KeySpec: 'ML_DSA_65', Origin: 'EXTERNAL' }, ['ml-dsa-import']],
   [{ KeySpec: 'ML_DSA_65' }, []],
   [{ KeySpec: 'RSA_2048', Origin: 'EXTERNAL' }, []],
 ])('a request with %j meets the uncertain rules %j', (params, rules) => {

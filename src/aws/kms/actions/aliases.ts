@@ -37,17 +37,30 @@ const LIST_LIMIT = 50;
 const PREFIX = 'alias/';
 const RESERVED = 'alias/aws/';
 
-/** @throws ValidationException, InvalidAliasNameException, NotAuthorizedException */
+/**
+ * Checks the name of an alias that may exist already. Homes and seeds can have one whose reserved
+ * prefix is in another case, so that passes.
+ * @throws ValidationException, InvalidAliasNameException, NotAuthorizedException
+ */
 export function checkAliasName(name: string): void {
+  requirePrefix(name);
+  requireUnreserved(name);
+}
+
+function requirePrefix(name: string): void {
   if (!name.startsWith(PREFIX)) {
     throw invalid(
       'Alias must start with the prefix "alias/". Please see ' +
         'https://docs.aws.amazon.com/kms/latest/developerguide/kms-alias.html',
     );
   }
-  // AWS returns no message here
-  if (name.startsWith(RESERVED)) throw new KeyspanError('NotAuthorizedException', '');
   if (name === PREFIX) throw new KeyspanError('InvalidAliasNameException');
+}
+
+function requireUnreserved(name: string): void {
+  if (!name.startsWith(RESERVED)) return;
+  const message = `The alias name for a customer managed CMK cannot begin with ${RESERVED}.`;
+  throw new KeyspanError('NotAuthorizedException', message);
 }
 
 /**
@@ -81,11 +94,12 @@ async function createAlias(
   const { caller } = request;
   const { account } = caller.principal;
   const name = request.params.AliasName;
-  checkAliasName(name);
+  requirePrefix(name);
   requireNoColon(name);
   const key = findTarget(kms, request);
   const arn = aliasArn(caller.region, account, name);
   authorizeAlias(kms, request, arn, [key]);
+  requireUnreserved(name.toLowerCase());
   requireState(key, request.rules);
   if (kms.records.alias(account, caller.region, name)) {
     const message = `An alias with the name ${arn} already exists`;

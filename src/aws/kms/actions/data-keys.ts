@@ -13,6 +13,7 @@ import {
   isInChina,
   isSymmetric,
   unsupported,
+  unsupportedSm2,
   toVaultKeyKind,
 } from '../formats/key-spec.js';
 import { requirePairVault } from '../keys/encryption.js';
@@ -102,6 +103,7 @@ async function createDataKeyPair(
     const message = `KeyPairSpec ${KeyPairSpec} is not available in the China Regions.`;
     throw new KeyspanError('UnsupportedOperationException', message);
   }
+  if (KeyPairSpec === 'SM2') throw unsupportedSm2('DataKeyPairSpec');
   const { spec } = toVaultKeyKind({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
   if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
   const input = { spec, aad, withPlaintext };

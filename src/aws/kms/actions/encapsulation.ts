@@ -1,3 +1,4 @@
+import { ciphertextBytes, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { canEncapsulate, type KemVault } from '../../../core/vault.js';
 import { authorizeKey } from '../access/authorize.js';
@@ -42,11 +43,23 @@ async function decapsulate(
 ): Promise<KmsResponse> {
   const { key, material, vault } = kemKey(kms, request);
   const { SharedSecretCiphertextBlob, EncapsulationAlgorithm } = request.params;
+  requireCiphertextLength(key, SharedSecretCiphertextBlob);
   const { hsmKey } = material;
   const secret = await vault.decapsulate(hsmKey, SharedSecretCiphertextBlob, request.call);
   if (request.params.DryRun) throw dryRun(secret);
   request.used = key;
   return { KeyId: key.arn, SharedSecret: secret, EncapsulationAlgorithm };
+}
+
+/** @throws InvalidCiphertextException */
+function requireCiphertextLength({ spec }: StoredKey, { length }: Uint8Array): void {
+  const expected = ciphertextBytes(spec as MlKemSet);
+  if (length === expected) return;
+  throw new KeyspanError(
+    'InvalidCiphertextException',
+    `SharedSecretCiphertextBlob length mismatch for ${spec} KeySpec: expected ${expected} bytes, ` +
+      `got ${length} bytes.`,
+  );
 }
 
 interface KemKey {

@@ -2,7 +2,7 @@ import { applyRule, noteBreach } from '../../../auth/enforcement.js';
 import { joinParts } from '../../../core/commit.js';
 import { completionPart } from '../../../core/completion.js';
 import { materialLabel } from '../../../core/cryptography/material-ids.js';
-import { ERRORS, isKeyspanError, KeyspanError } from '../../../core/errors.js';
+import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { MaterialId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -35,7 +35,7 @@ import {
 import { requireOrigin, requireState } from '../keys/key.js';
 import { commitPrepared, isHeld, unwrappedMaterialId } from '../keys/materials.js';
 import { relatedKeys } from '../keys/related-keys.js';
-import { currentWrappingKey } from '../keys/wrapping-keys.js';
+import { takeWrappingKey } from '../keys/wrapping-keys.js';
 
 export const IMPORT_ACTIONS = {
   GetParametersForImport: {
@@ -103,7 +103,7 @@ async function getParametersForImport(
     noteBreach(request.call, { rule: 'ed25519-wrapping', subject });
   }
   const vault = kms.vaults.own(key.region);
-  const { hsmKey, publicKey } = await currentWrappingKey(kms, vault, spec, request.call);
+  const { hsmKey, publicKey } = await takeWrappingKey(kms, { vault, spec }, key, request.call);
   const validTo = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
   const token = { key: key.path, vault: vault.id, wrappingKey: hsmKey, spec, algorithm, validTo };
   return {
@@ -275,7 +275,9 @@ async function unwrap(
   const hasValidLength = mechanism.name === 'rsa-oaep' ? data.length === size : data.length > size;
   if (!hasValidLength) {
     const reason = `${data.length} bytes cannot be the result of ${algorithm} under an ${spec} key`;
-    throw new ExplainedError('ValidationException', reason, 'Invalid encrypted key size.');
+    throw data.length > size
+      ? new ExplainedError('ValidationException', reason, 'Invalid encrypted key size.')
+      : new ExplainedError('InvalidCiphertextException', reason);
   }
   const vault = kms.vaults.byId(id);
   if (!canUnwrap(vault)) throw new KeyspanError('VaultUnsupported');
@@ -303,14 +305,25 @@ function requireExpected(
   { records }: KmsContext,
   key: StoredKey,
   id: MaterialId,
-  { ImportType, KeyMaterialId = id }: ImportParams,
+  { ImportType, KeyMaterialId }: ImportParams,
 ): void {
   const isKnown = records.material(key, id) !== undefined;
   const type = ImportType ?? (key.currentMaterial ? 'EXISTING_KEY_MATERIAL' : 'NEW_KEY_MATERIAL');
   const isNew = type === 'NEW_KEY_MATERIAL';
-  if (isKnown && isNew) throw incorrectMaterial('the material is not new to this key');
-  if (!isKnown && !isNew) throw incorrectMaterial('this key was given other material before');
-  if (KeyMaterialId !== id) throw incorrectMaterial(`the material has the id ${id}`);
+  if (isKnown && isNew) {
+    throw new KeyspanError(
+      'IncorrectKeyMaterialException',
+      `Key material (id: ${id}) being imported as NEW_KEY_MATERIAL is already associated with ` +
+        `KMS key ${key.arn}.`,
+    );
+  }
+  if (!isKnown && !isNew) {
+    const expected = KeyMaterialId ?? key.currentMaterial;
+    throw unexpectedMaterial(expected, 'this key was given other material before');
+  }
+  if (KeyMaterialId !== undefined && KeyMaterialId !== id) {
+    throw unexpectedMaterial(KeyMaterialId, `the material has the id ${id}`);
+  }
   const pending = findPendingMaterial(records, key);
   if (isKnown || !pending) return;
   throw new KeyspanError(
@@ -320,8 +333,12 @@ function requireExpected(
   );
 }
 
-const incorrectMaterial = (reason: string): KeyspanError =>
-  new ExplainedError('IncorrectKeyMaterialException', reason, ERRORS.IncorrectKeyMaterialException);
+/** @param expected absent for a key that has never had material */
+function unexpectedMaterial(expected: string | undefined, reason: string): KeyspanError {
+  const id = expected === undefined ? '' : ` (${expected})`;
+  const message = `Imported key material does not have the expected identifier${id}.`;
+  return new ExplainedError('IncorrectKeyMaterialException', reason, message);
+}
 
 /** Builds the `imported` field of a material's record. */
 function buildImportedFields(

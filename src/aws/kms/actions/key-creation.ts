@@ -1,9 +1,11 @@
+import { applyRule } from '../../../auth/enforcement.js';
 import { keyArn } from '../../../core/arn.js';
 import { assert } from '../../../core/assert.js';
 import { wipe } from '../../../core/bytes.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { completionPart, type CompletionResult } from '../../../core/completion.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { ExplainedError } from '../../../core/errors/explained-error.js';
 import {
   isKeyStoreId,
   isMaterialId,
@@ -23,7 +25,7 @@ import type { AccessDetails } from '../access/access-context.js';
 import { authorizeAccount, authorizeTags, toAccessParts } from '../access/authorize.js';
 import type { RecordCache } from '../cache/record-cache.js';
 import { ID_TAG, readCustomId, readCustomMaterial } from '../formats/custom-tags.js';
-import { readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
+import { describeWrongOrigin, readKeyKind, toVaultKeyKind } from '../formats/key-spec.js';
 import {
   findBackingKeyId,
   findKeyStore,
@@ -189,6 +191,7 @@ export function newKey(
   if (params.Tags && params.Tags.length > 0) authorizeTags(kms, request, arn, details);
   if (!isSeeded) checkTagCharacters(requestTags(params.Tags));
   const requested = requestedKey(request, { id, createdAt: simulatedSeconds(kms.clock) });
+  if (!isSeeded && !options.isReplica) applyImportRule(kms, request, requested);
   const principalIds = checkPolicy(kms, requested.policy, request, {
     details: { keys: () => keyKindConditions(params, options) },
     keyArn: arn,
@@ -201,6 +204,20 @@ export function newKey(
   request.resource = arn;
   const isShared = key.multiRegion && key.origin === 'AWS_KMS';
   return isShared ? { ...key, sharedVault: kms.vaults.own(caller.region).id } : key;
+}
+
+/** @throws ValidationException for an ML-DSA key with the origin EXTERNAL, if the rule is enforced */
+function applyImportRule(
+  { identities }: KmsContext,
+  request: KmsRequest<'CreateKey'>,
+  { spec, origin }: KeyRecord,
+): void {
+  if (origin !== 'EXTERNAL' || !spec.startsWith('ML_DSA_')) return;
+  const subject = `creating a key of spec ${spec} for imported material`;
+  const message = describeWrongOrigin(`KeySpec ${spec}`, origin);
+  const refuse = (reason: string): Error =>
+    new ExplainedError('ValidationException', reason, message);
+  applyRule(identities, request, { rule: 'ml-dsa-import', subject }, refuse);
 }
 
 /**

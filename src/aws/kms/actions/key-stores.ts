@@ -212,7 +212,7 @@ async function describeCustomKeyStores(
 function selectPage(kms: KmsContext, { caller, params }: KmsRequest<'DescribeCustomKeyStores'>) {
   const { CustomKeyStoreId: id, CustomKeyStoreName: name, Limit = LIST_LIMIT, Marker } = params;
   if (id !== undefined && name !== undefined) {
-    throw invalid('You can specify CustomKeyStoreId or CustomKeyStoreName, but not both.');
+    throw invalid('You can specify CustomKeyStoreId or CustomKeyStoreName, but not both.', '');
   }
   const all =
     id === undefined ? listKeyStores(kms, caller) : [findKeyStore(kms.records, caller, id)];

@@ -27,7 +27,7 @@ import { changeKey, requireReplaced } from '../keys/key-change.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import { pageByName } from '../keys/pagination.js';
-import { formatPolicy, rewritePolicy } from '../formats/policy-text.js';
+import { countPolicyChars, formatPolicy, rewritePolicy } from '../formats/policy-text.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsActions, KmsContext, KmsRequest, KmsResponse } from '../requests/request.js';
 
@@ -109,9 +109,15 @@ export function checkPolicy(
 
 /** @throws LimitExceededException */
 export function requirePolicySize(text: string): void {
-  if (Buffer.byteLength(text) <= LIMITS.kms_policy_max_bytes) return;
-  const message = `A key policy must not exceed ${LIMITS.kms_policy_max_bytes} bytes.`;
-  throw new KeyspanError('LimitExceededException', message);
+  const { kms_policy_max_chars: max, kms_policy_text_max_chars: textMax } = LIMITS;
+  // only a seed's policy can be this long, because a request's schema has the same limit
+  const length = text.length > textMax ? text.length : countPolicyChars(text);
+  if (length <= max) return;
+  throw new KeyspanError(
+    'LimitExceededException',
+    `Keys support only policies up to ${max} characters long in this region. The supplied policy ` +
+      `was ${length} characters long.`,
+  );
 }
 
 const LOCKOUT = 'The new key policy will not allow you to update the key policy in the future.';
@@ -214,5 +220,7 @@ const policyNameCondition = (name = POLICY_NAME): readonly [string, readonly str
 
 function requirePolicyName(name = POLICY_NAME): void {
   if (name === POLICY_NAME) return;
-  throw new KeyspanError('NotFoundException', 'No such policy exists');
+  if (name === SHARING_POLICY) throw new KeyspanError('NotFoundException', 'No such policy exists');
+  const message = `The only valid PolicyName is ${POLICY_NAME}.`;
+  throw new KeyspanError('ValidationException', message, { awsMessage: 'Invalid policy name' });
 }

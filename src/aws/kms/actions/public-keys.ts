@@ -33,7 +33,7 @@ async function getPublicKey(
   const { publicKey } = currentMaterial(kms, key);
   if (!publicKey) {
     const message = `${key.arn} key spec is ${key.spec} which is not valid for this operation.`;
-    throw new KeyspanError('UnsupportedOperationException', message);
+    throw new KeyspanError('UnsupportedOperationException', message, { awsMessage: '' });
   }
   return {
     KeyId: key.arn,

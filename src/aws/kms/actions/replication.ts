@@ -50,10 +50,14 @@ async function replicateKey(
 ): Promise<KmsResponse> {
   const { params, call } = request;
   const { ReplicaRegion: region } = params;
+  // a simulation asks only for permissions, and may name no region
+  if (!request.simulated) requireReplicaRegion(kms, request);
   const primary = findAuthorized(kms, request, { keys: () => [['kms:ReplicaRegion', [region]]] });
   requirePrimary(primary, 'UnsupportedOperationException');
   requireState(primary, request.rules);
-  requireReplicaRegion(kms, request, primary);
+  if (region === primary.region) {
+    throw invalid(`${region} cannot have a replica because it contains the primary.`);
+  }
   requireReplicaSlot(kms, primary, region);
   const creation = toCreateKeyRequest(request, primary);
   const own = newKey(kms, creation, primary.id, { isReplica: true });
@@ -175,13 +179,13 @@ function requirePrimary(key: StoredKey, replicaCode: ErrorCode): void {
 function requireReplicaRegion(
   { identities }: KmsContext,
   request: KmsRequest<'ReplicateKey'>,
-  { region: from }: StoredKey,
 ): void {
   const { ReplicaRegion: to } = request.params;
-  if (to === from) throw invalid(`The replica region must differ from the key's region, ${from}.`);
+  const { region: from } = request.caller;
+  if (to === from) return;
   if (isKnownRegion(to) && findAwsPartition(to) === findAwsPartition(from)) return;
   const subject = `replicating a key from ${from} to ${to}`;
-  const message = `${to} is not a valid replica region for a key in ${from}.`;
+  const message = `Region ${to} is not a valid Region or multi-Region keys are not supported in Region ${to}.`;
   const refuse = (reason: string): Error =>
     new ExplainedError('ValidationException', reason, message);
   applyRule(identities, request, { rule: 'impossible-replica', subject }, refuse);

@@ -1,4 +1,6 @@
+import { getAwsPartition } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { withAwsMessage } from '../../../core/errors/explained-error.js';
 import { SYMMETRIC, type VaultKeyKind } from '../../../core/vault.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import { ALGORITHMS, type Algorithms } from '../../../protocol/aws/kms-algorithms.js';
@@ -57,7 +59,7 @@ const PURPOSES = {
  */
 export function toVaultKeyKind({ spec, usage }: SpecAndUsage): VaultKeyKind {
   if (spec === 'SYMMETRIC_DEFAULT') return SYMMETRIC;
-  if (spec === 'SM2') throw unsupported('KeySpec SM2', 'SoftHSM does not implement it');
+  if (spec === 'SM2') throw unsupportedSm2('KeySpec');
   return { spec, purpose: PURPOSES[usage] };
 }
 
@@ -90,13 +92,21 @@ export function readKeyKind(params: KmsParams<'CreateKey'>): SpecAndUsage {
 
 /**
  * Checks the parameters that keys in custom key stores require and other keys must not have.
- * @throws ValidationException, UnsupportedOperationException
+ * @throws ValidationException
  */
 function checkKeyStore(params: KmsParams<'CreateKey'>, spec: KeySpec): void {
   const { Origin: origin = 'AWS_KMS', CustomKeyStoreId: store, XksKeyId: xksKey } = params;
   const isInStore = origin === 'AWS_CLOUDHSM' || origin === 'EXTERNAL_KEY_STORE';
+  if ((origin === 'EXTERNAL_KEY_STORE') !== (xksKey !== undefined)) {
+    throw invalid(
+      xksKey === undefined
+        ? 'An XksKeyId is required to create a KMS key in an external key store.'
+        : 'If you specify an XksKeyId, the value of Origin must be EXTERNAL_KEY_STORE',
+    );
+  }
   if (isInStore && store === undefined) {
-    throw invalid(`CustomKeyStoreId is required with Origin ${origin}.`);
+    const message = `CustomKeyStoreId is required with Origin ${origin}.`;
+    throw invalid(message, 'Please specify Custom Key Store ID');
   }
   if (!isInStore && store !== undefined) {
     throw invalid(
@@ -104,19 +114,13 @@ function checkKeyStore(params: KmsParams<'CreateKey'>, spec: KeySpec): void {
         'EXTERNAL_KEY_STORE for an external key store.',
     );
   }
-  if ((origin === 'EXTERNAL_KEY_STORE') !== (xksKey !== undefined)) {
-    throw invalid(`XksKeyId is ${xksKey ? 'not valid' : 'required'} with Origin ${origin}.`);
-  }
   if (!isInStore) return;
-  if (spec !== 'SYMMETRIC_DEFAULT') throw notInKeyStore(`KeySpec ${spec}`);
-  if (params.MultiRegion) throw notInKeyStore('MultiRegion');
+  if (spec !== 'SYMMETRIC_DEFAULT') throw invalid(describeWrongOrigin(`KeySpec ${spec}`, origin));
+  if (params.MultiRegion) throw invalid(describeWrongOrigin('MultiRegion', origin));
 }
 
-const notInKeyStore = (what: string): KeyspanError =>
-  new KeyspanError(
-    'UnsupportedOperationException',
-    `${what} is not supported in custom key stores.`,
-  );
+export const describeWrongOrigin = (what: string, origin: string): string =>
+  `${what} is not supported for Origin ${origin}`;
 
 /** @throws InvalidKeyUsageException when the key does not support the algorithm */
 export function requireAlgorithm(key: SpecAndUsage, algorithm: string): void {
@@ -127,11 +131,19 @@ export function requireAlgorithm(key: SpecAndUsage, algorithm: string): void {
   );
 }
 
+/** AWS has SM2 only in China. Elsewhere, it refuses SM2 too. */
+export function unsupportedSm2(field: 'KeySpec' | 'DataKeyPairSpec'): KeyspanError {
+  const error = unsupported(`${field} SM2`, 'SoftHSM does not implement it');
+  if (getAwsPartition() === 'aws-cn') return error;
+  return withAwsMessage(error, `${field} SM2 is not supported in this Region`);
+}
+
 /** The error for features that Keyspan does not support. */
 export const unsupported = (what: string, why?: string): KeyspanError => {
   const message = `${what} is not supported by Keyspan${why ? `: ${why}` : ''}.`;
   return new KeyspanError('UnsupportedOperationException', message);
 };
 
-export const invalid = (message: string): KeyspanError =>
-  new KeyspanError('ValidationException', message);
+/** @param awsMessage what AWS says in place of the message, if it says less */
+export const invalid = (message: string, awsMessage?: string): KeyspanError =>
+  new KeyspanError('ValidationException', message, { awsMessage });

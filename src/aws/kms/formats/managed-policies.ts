@@ -226,6 +226,7 @@ export const MANAGED_SERVICES: readonly ManagedService[] = [
   {
     name: 's3',
     title: 'S3',
+    contents: 'objects',
     policyId: 'auto-s3-2',
     statements: [allowThrough('S3', USE, via('s3')), allowAccount(READ)],
   },

@@ -24,6 +24,15 @@ function format(value: Json, indent: string): string {
   return `{\n${fields.join(',\n')}\n${indent}}`;
 }
 
+const AWS_PRINCIPALS = /"AWS":(?:"[^"]*"|\[[^[\]]*\])/g;
+const ROOT_ARN = /arn:aws[a-z-]{0,16}:iam::(\d{12}):root/g;
+
+/** KMS counts no white space, and counts an account's root as the account's number. */
+export const countPolicyChars = (text: string): number =>
+  text
+    .replaceAll(/[ \t\r\n]/g, '')
+    .replaceAll(AWS_PRINCIPALS, (principals) => principals.replaceAll(ROOT_ARN, '$1')).length;
+
 type Fields = Readonly<Record<string, unknown>>;
 /** How to rewrite each field of an object, in the order in which KMS returns the fields. */
 type Layout = Readonly<Record<string, (value: unknown) => Json>>;

@@ -11,7 +11,9 @@ import type { KeyRecord } from '../records/records.js';
 import type { KmsResponse, KmsCaller, KmsContext } from '../requests/request.js';
 
 export const unknownKeyStore = (given: string): KeyspanError =>
-  new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`);
+  new KeyspanError('CustomKeyStoreNotFoundException', `There is no custom key store ${given}.`, {
+    awsMessage: '',
+  });
 
 /**
  * A key store of the caller's account and region.

@@ -59,7 +59,8 @@ export function signInput(
   }
   if (type === 'RAW') return { scheme: found, data, digested: false };
   if (data.length !== (hash ? HASHES[hash].bytes : PREHASH_BYTES)) {
-    throw invalid(`Digest is invalid length for algorithm ${algorithm}.`);
+    const what = type === 'EXTERNAL_MU' ? 'External Mu' : 'Digest';
+    throw invalid(`${what} is invalid length for algorithm ${algorithm}.`);
   }
   const isHashedAgain = name === 'ed25519ph' && type === 'DIGEST';
   return { scheme: found, data, digested: !isHashedAgain };

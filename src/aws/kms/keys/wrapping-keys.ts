@@ -1,3 +1,4 @@
+import { assert } from '../../../core/assert.js';
 import { copyOutcome, type Call } from '../../../core/call.js';
 import { joinParts } from '../../../core/commit.js';
 import { deadlineIn } from '../../../core/deadline.js';
@@ -6,62 +7,101 @@ import { LIMITS } from '../../../core/limits.js';
 import { canUnwrap, requireCreating, type RsaSpec, type Vault } from '../../../core/vault.js';
 import { retryOnConflict } from '../../../store/change.js';
 import { putWrappingKeyPart, removeDuePart, type DueWrappingKey } from '../records/due-keys.js';
-import { simulatedSecondsAfter } from '../records/records.js';
+import { simulatedSecondsAfter, type KeyRecord } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
-import type { WrappingKey } from '../records/wrapping-key-records.js';
+import {
+  slotPart,
+  turnPart,
+  type Slot,
+  type Turn,
+  type WrappingKey,
+} from '../records/wrapping-key-records.js';
 import { commitPrepared, destroyHsmKey, NOTHING } from './materials.js';
 
+/** The wrapping keys of one size in a vault. */
+interface Pool {
+  readonly vault: Vault;
+  readonly spec: RsaSpec;
+}
+
 /**
- * Returns the wrapping key for new import tokens. Generating one can take seconds, so each is
- * reused for all requests to its vault for a day, and generation continues even if the first
- * request times out. A job destroys the key when its last token has expired. A key that the
- * HSMs have lost is replaced at once.
+ * Returns the wrapping key for a new import token. AWS generates one for each request, but that can
+ * take seconds. The keys of a pool are therefore handed out in turn, each for a day. A job destroys
+ * a key when its last token has expired.
  * @throws the vault's errors
  */
-export async function currentWrappingKey(
+export async function takeWrappingKey(
   kms: KmsContext,
-  vault: Vault,
-  spec: RsaSpec,
+  pool: Pool,
+  owner: KeyRecord,
   call: Call,
 ): Promise<WrappingKey> {
-  const place = { vault: vault.id, spec };
+  const { wrappingKeys } = kms;
+  const place = { vault: pool.vault.id, spec: pool.spec };
   const { requestId, entry } = call;
+  // generation continues after the request has timed out
   const deadline = deadlineIn(LIMITS.work_timeout_ms);
   const own: Call = { requestId, deadline, ...(entry && { entry }) };
-  // the commit conflicts if another daemon has just created a key
-  const key = await kms.wrappingKeys.runExclusive(place, call.deadline, () =>
-    retryOnConflict(() => findOrCreate(kms, vault, spec, own)),
-  );
-  copyOutcome(call, own);
-  return key;
+  let isAwaited = true;
+
+  const take = async (): Promise<WrappingKey> => {
+    await discardLostKeys(kms, pool);
+    const turns = [
+      await wrappingKeys.findPoolTurn(place),
+      await wrappingKeys.findKeyTurn(owner),
+    ] as const;
+    const next = chooseSlot(...turns);
+    const slot = (await wrappingKeys.listSlots(place))[next];
+    assert(slot, 'the pool has the chosen slot');
+    const key = await findOrCreate(kms, pool, slot, own);
+    // a request that has timed out leaves its turn to its retry, which then finds the key
+    if (isAwaited) await kms.records.commit(joinParts(...turns.map((one) => turnPart(one, next))));
+    return key;
+  };
+
+  try {
+    // a commit conflicts if another daemon has just used the pool
+    const key = await wrappingKeys.runExclusive(place, call.deadline, () => retryOnConflict(take));
+    copyOutcome(call, own);
+    return key;
+  } finally {
+    isAwaited = false;
+  }
+}
+
+/** The pool's next slot, unless the KMS key had that one last time. */
+function chooseSlot(ofPool: Turn, ofKey: Turn): number {
+  const after = (slot: number): number => (slot + 1) % LIMITS.kms_wrapping_keys;
+  const next = after(ofPool.slot);
+  const isRepeated = ofKey.modRevision !== null && next === ofKey.slot;
+  return isRepeated ? after(next) : next;
+}
+
+/** The ledger would otherwise report a key that the HSMs have lost until it is due. */
+async function discardLostKeys(kms: KmsContext, { vault, spec }: Pool): Promise<void> {
+  if (!canUnwrap(vault)) return;
+  for (const slot of await kms.wrappingKeys.listSlots({ vault: vault.id, spec })) {
+    if (!slot.key || !vault.hasLost?.(slot.key.hsmKey)) continue;
+    const destruction = await destroyHsmKey(kms, { vault: vault.id, hsmKey: slot.key.hsmKey });
+    await kms.records.commit(joinParts(destruction, slotPart(slot)));
+  }
 }
 
 async function findOrCreate(
   kms: KmsContext,
-  vault: Vault,
-  spec: RsaSpec,
+  { vault, spec }: Pool,
+  slot: Slot,
   call: Call,
 ): Promise<WrappingKey> {
-  const place = { vault: vault.id, spec };
-  const { key: known, modRevision } = await kms.wrappingKeys.find(place);
   const tokenEnd = simulatedSecondsAfter(LIMITS.kms_import_token_days, kms.clock);
-  const isLost = known && canUnwrap(vault) && vault.hasLost?.(known.hsmKey);
-  if (known && !isLost && tokenEnd <= known.endsAt) return known;
-  // the ledger would otherwise report the lost key until it is due
-  const discardLost = isLost
-    ? await destroyHsmKey(kms, { ...place, hsmKey: known.hsmKey })
-    : NOTHING;
+  if (slot.key && tokenEnd <= slot.key.endsAt) return slot.key;
   const prepared = await requireCreating(vault).createKey({ spec, purpose: 'unwrap' }, call);
   const { id: hsmKey, publicKey } = prepared;
   const endsAt = simulatedSecondsAfter(2 * LIMITS.kms_import_token_days, kms.clock);
   const key = publicKey && { hsmKey, publicKey, endsAt };
   await commitPrepared(kms, call, [prepared], () => {
     if (!key) throw new KeyspanError('VaultUnsupported');
-    return joinParts(
-      kms.wrappingKeys.part(place, modRevision, key),
-      putWrappingKeyPart(place, key),
-      discardLost,
-    );
+    return joinParts(slotPart(slot, key), putWrappingKeyPart({ vault: vault.id, spec }, key));
   });
   return key as WrappingKey;
 }
@@ -71,13 +111,9 @@ async function findOrCreate(
  * @throws StoreConflict when its record changed meanwhile
  */
 export async function destroyWrappingKey(kms: KmsContext, due: DueWrappingKey): Promise<void> {
-  const { key, modRevision } = await kms.wrappingKeys.find(due);
-  const isNewest = key?.hsmKey === due.hsmKey;
+  const slots = await kms.wrappingKeys.listSlots(due);
+  const slot = slots.find(({ key }) => key?.hsmKey === due.hsmKey);
   await kms.records.commit(
-    joinParts(
-      await destroyHsmKey(kms, due),
-      removeDuePart(due),
-      ...(isNewest ? [kms.wrappingKeys.part(due, modRevision)] : []),
-    ),
+    joinParts(await destroyHsmKey(kms, due), removeDuePart(due), slot ? slotPart(slot) : NOTHING),
   );
 }

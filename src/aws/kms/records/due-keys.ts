@@ -112,9 +112,11 @@ export function changeKeyPart(from: StoredKey, to: KeyRecord): CommitPart {
 /** The part of a commit that deletes a key, if it is unchanged since it was read. */
 export function deleteKeyPart(key: StoredKey): CommitPart {
   const usage = KEYSPACE.kmsUsage(key.account, key.region, key.id);
+  const paths = [key.path, usage, ...indexPaths(key)];
+  if (key.origin === 'EXTERNAL') paths.push(KEYSPACE.kmsKeyTurn(key.account, key.region, key.id));
   return {
     compares: [{ key: key.path, modRevision: key.modRevision }],
-    writes: [key.path, usage, ...indexPaths(key)].map((path) => ({ op: 'delete', key: path })),
+    writes: paths.map((path) => ({ op: 'delete', key: path })),
   };
 }
 

@@ -1,12 +1,14 @@
 import type { CommitPart } from '../../../core/commit.js';
 import { within, type Deadline } from '../../../core/deadline.js';
 import { isHsmKeyId, type HsmKeyId } from '../../../core/ids.js';
+import { LIMITS } from '../../../core/limits.js';
 import { KeyedQueue } from '../../../core/tasks/keyed-queue.js';
 import type { RsaSpec } from '../../../core/vault.js';
 import { bytes, id, number, object, oneOf, type Infer } from '../../../protocol/schema.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
 import type { Store } from '../../../store/store.js';
 import { decodeValue, encodeValue } from '../../../store/value.js';
+import type { KeyRecord } from './records.js';
 
 const VERSION = 1;
 const wrappingKey = object({
@@ -21,18 +23,48 @@ const wrappingKey = object({
 /** An RSA key pair in the HSMs, with which users encrypt the material that they import. */
 export type WrappingKey = Omit<Infer<typeof wrappingKey>, 'v'>;
 
-/** Where a wrapping key is stored. */
+const TURN_VERSION = 1;
+const turnRecord = object({ v: oneOf(TURN_VERSION), slot: number });
+
+/** Names a pool of wrapping keys. */
 export interface WrappingKeyLocation {
   readonly vault: string;
   readonly spec: RsaSpec;
 }
 
-const toStorePath = ({ vault, spec }: WrappingKeyLocation): string =>
-  KEYSPACE.kmsWrappingKey(vault, spec);
+/** A place for one key in a pool. */
+export interface Slot {
+  readonly path: string;
+  readonly key: WrappingKey | undefined;
+  /** `null` if there is no key */
+  readonly modRevision: number | null;
+}
+
+/** Which slot was handed out last, by a pool or to a KMS key. */
+export interface Turn {
+  readonly path: string;
+  /** without a record it is 0, the only slot of a home from before the pool */
+  readonly slot: number;
+  readonly modRevision: number | null;
+}
+
+/** The part of a commit that replaces a slot's key, or removes it. */
+export const slotPart = ({ path, modRevision }: Slot, key?: WrappingKey): CommitPart => ({
+  compares: [{ key: path, modRevision }],
+  writes: [
+    key ? { op: 'put', key: path, value: encodeValue(VERSION, key) } : { op: 'delete', key: path },
+  ],
+});
+
+/** The part of a commit that records the slot that is being handed out. */
+export const turnPart = ({ path, modRevision }: Turn, slot: number): CommitPart => ({
+  compares: [{ key: path, modRevision }],
+  writes: [{ op: 'put', key: path, value: encodeValue(TURN_VERSION, { slot }) }],
+});
 
 /**
- * The newest wrapping key for each vault and spec. They are read directly from the store, because
- * few requests need them.
+ * The pool of wrapping keys for each vault and spec. The records are read directly from the store,
+ * because few requests need them.
  */
 export class WrappingKeyRecords {
   readonly #store: Store;
@@ -42,41 +74,39 @@ export class WrappingKeyRecords {
     this.#store = store;
   }
 
-  /** @returns the key and the revision of its record, which is `null` if there is no key */
-  async find(
-    place: WrappingKeyLocation,
-  ): Promise<{ readonly key: WrappingKey | undefined; readonly modRevision: number | null }> {
-    const entry = await this.#store.get(toStorePath(place));
-    if (!entry) return { key: undefined, modRevision: null };
-    return { key: decodeValue(entry.value, wrappingKey), modRevision: entry.modRevision };
-  }
-
-  /** The part of a commit that replaces a key, or removes it. */
-  part(place: WrappingKeyLocation, modRevision: number | null, key?: WrappingKey): CommitPart {
-    const path = toStorePath(place);
-    return {
-      compares: [{ key: path, modRevision }],
-      writes: [
-        key
-          ? { op: 'put', key: path, value: encodeValue(VERSION, key) }
-          : { op: 'delete', key: path },
-      ],
+  /** Returns every slot of a pool in order, including the empty ones. */
+  async listSlots({ vault, spec }: WrappingKeyLocation): Promise<Slot[]> {
+    const read = async (slot: number): Promise<Slot> => {
+      const path = KEYSPACE.kmsWrappingKey(vault, spec, slot);
+      const entry = await this.#store.get(path);
+      if (!entry) return { path, key: undefined, modRevision: null };
+      return { path, key: decodeValue(entry.value, wrappingKey), modRevision: entry.modRevision };
     };
+    return await Promise.all(Array.from({ length: LIMITS.kms_wrapping_keys }, (_, at) => read(at)));
   }
 
-  /**
-   * Runs work for the same vault and spec one at a time, so that concurrent requests create only
-   * one key.
-   */
+  findPoolTurn({ vault, spec }: WrappingKeyLocation): Promise<Turn> {
+    return this.#readTurn(KEYSPACE.kmsPoolTurn(vault, spec));
+  }
+
+  findKeyTurn({ account, region, id }: KeyRecord): Promise<Turn> {
+    return this.#readTurn(KEYSPACE.kmsKeyTurn(account, region, id));
+  }
+
+  async #readTurn(path: string): Promise<Turn> {
+    const entry = await this.#store.get(path);
+    if (!entry) return { path, slot: 0, modRevision: null };
+    const { slot } = decodeValue(entry.value, turnRecord);
+    return { path, slot, modRevision: entry.modRevision };
+  }
+
+  /** Runs the work for one pool one at a time, so that concurrent requests take turns. */
   async runExclusive<T>(
-    place: WrappingKeyLocation,
+    { vault, spec }: WrappingKeyLocation,
     deadline: Deadline,
     work: () => Promise<T>,
   ): Promise<T> {
-    return await within(
-      this.#queue.run(toStorePath(place), work),
-      deadline,
-      'waiting for the wrapping key',
-    );
+    const done = this.#queue.run(KEYSPACE.kmsPoolTurn(vault, spec), work);
+    return await within(done, deadline, 'waiting for the wrapping key');
   }
 }

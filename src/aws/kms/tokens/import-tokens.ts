@@ -1,5 +1,5 @@
 import { ERRORS, KeyspanError } from '../../../core/errors.js';
-import { ExplainedError } from '../../../core/errors/explained-error.js';
+import { ExplainedError, withAwsMessage } from '../../../core/errors/explained-error.js';
 import { isHsmKeyId, type HsmKeyId } from '../../../core/ids.js';
 import { id, number, object, oneOf, text, type Infer } from '../../../protocol/schema.js';
 import { WRAPPING_ALGORITHMS } from '../../../protocol/aws/kms-fields.js';
@@ -52,7 +52,7 @@ export class ImportTokens {
       const reason = importTerms
         ? 'the import token belongs to another key'
         : 'the import token is damaged, still in base64, or from another installation';
-      throw new ExplainedError(code, reason, ERRORS[code]);
+      throw withAwsMessage(new ExplainedError(code, reason, ERRORS[code]));
     }
     if (importTerms.validTo <= nowSeconds) throw new KeyspanError('ExpiredImportTokenException');
     return importTerms;

@@ -45,7 +45,10 @@ describe('CreateAlias', () => {
       'ValidationException: Alias must start with the prefix "alias/". Please see ' +
         'https://docs.aws.amazon.com/kms/latest/developerguide/kms-alias.html',
     ],
-    ['alias/aws/ebs', 'NotAuthorizedException: '],
+    [
+      'alias/aws/ebs',
+      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with alias/aws/.',
+    ],
     ['alias/a:b', 'ValidationException: alias/a:b contains invalid characters for an alias'],
     ['alias/', 'InvalidAliasNameException: the alias name is invalid'],
     [

@@ -112,21 +112,15 @@ describe('a key for imported material', () => {
 });
 
 describe('GetParametersForImport', () => {
-  test('returns a token valid for a day, and uses one wrapping key for all requests of a day', async () => {
+  test('returns a token valid for a day, and keeps its wrapping key until then', async () => {
     await using at = await KmsFixture.open();
-    const [one, two] = [await emptyKey(at), await emptyKey(at)];
-    const all = await Promise.all(
-      [one, two, one].map(({ KeyId }) => at.call('GetParametersForImport', { KeyId, ...WRAPPING })),
-    );
-    expect(all.map(({ KeyId }) => KeyId)).toEqual([one.Arn, two.Arn, one.Arn]);
-    expect(all[0]?.ParametersValidTo).toBe((at.time.simulated + DAY_MS) / 1_000);
-    expect(new Set(all.map(({ PublicKey }) => Buffer.from(PublicKey).toString('hex'))).size).toBe(
-      1,
-    );
-    expect(at.vault.asked).toEqual(['createKey']);
+    const { KeyId, Arn } = await emptyKey(at);
+    expect(await at.call('GetParametersForImport', { KeyId, ...WRAPPING })).toMatchObject({
+      KeyId: Arn,
+      ParametersValidTo: (at.time.simulated + DAY_MS) / 1_000,
+    });
     at.time.simulated += DAY_MS + 1;
-    await at.call('GetParametersForImport', { KeyId: one.KeyId, ...WRAPPING });
-    expect(at.vault.asked).toEqual(['createKey', 'createKey']);
+    await at.call('GetParametersForImport', { KeyId, ...WRAPPING });
     expect(await ledgerSize(at)).toBe(2);
     // the last token for the first wrapping key expires
     at.time.simulated += DAY_MS;
@@ -136,7 +130,7 @@ describe('GetParametersForImport', () => {
     await at.kms.jobs.run();
     expect(await ledgerSize(at)).toBe(0);
     expect((await at.store.range(KEYSPACE.kmsDue)).entries).toEqual([]);
-    await importInto(at, one.KeyId, randomBytes(32));
+    await importInto(at, KeyId, randomBytes(32));
   });
 
   test('finds the wrapping key on a retry after the first attempt stopped waiting for it', async () => {
@@ -219,16 +213,16 @@ describe('ImportKeyMaterial', () => {
     const blob = Buffer.from(request.EncryptedKeyMaterial);
     const altered = Buffer.from(blob);
     altered[9] = (altered[9] ?? 0) ^ 1;
-    const short = await wrapped(at, KeyId, randomBytes(31));
-    for (const bad of [altered, short.EncryptedKeyMaterial]) {
+    for (const bad of [altered, blob.subarray(1)]) {
       expect(await refused(bad)).toBe('InvalidCiphertextException: ');
     }
-    const cut = 'ValidationException: Invalid encrypted key size.';
-    for (const bad of [blob.subarray(1), Buffer.concat([blob, Buffer.of(0)])]) {
-      expect(await refused(bad)).toBe(cut);
-    }
+    expect(await refused(Buffer.concat([blob, Buffer.of(0)]))).toBe(
+      'ValidationException: Invalid encrypted key size.',
+    );
+    const short = { ...(await wrapped(at, KeyId, randomBytes(31))), ...FOREVER };
+    expect(await at.refused('ImportKeyMaterial', short)).toBe('InvalidCiphertextException: ');
     expect(await fetchMetadata(at, KeyId)).toMatchObject({ KeyState: 'PendingImport' });
-    expect(await ledgerSize(at)).toBe(1);
+    expect(await ledgerSize(at)).toBe(2);
   });
 
   test('requires an expiry date within a year, unless the material never expires', async () => {
@@ -264,8 +258,8 @@ describe('ImportKeyMaterial', () => {
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() });
     const before = await ledgerSize(at);
     expect(await importInto(at, KeyId, material)).toBe(id);
-    // the HSM key stays, because requests may be using it
-    expect(await ledgerSize(at)).toBe(before);
+    // the HSM key stays, because requests may be using it, so only a wrapping key is new
+    expect(await ledgerSize(at)).toBe(before + 1);
     expect(await fetchMetadata(at, KeyId)).not.toHaveProperty('ValidTo');
     const other = { ...(await wrapped(at, KeyId, randomBytes(32))), ...FOREVER };
     expect(await at.refused('ImportKeyMaterial', other)).toMatch(/^IncorrectKeyMaterialException/);

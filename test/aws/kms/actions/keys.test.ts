@@ -84,7 +84,7 @@ describe('CreateKey', () => {
     [
       'an external key id with the wrong origin',
       { XksKeyId: 'k' },
-      'ValidationException: XksKeyId is not valid with Origin AWS_KMS.',
+      'ValidationException: If you specify an XksKeyId, the value of Origin must be EXTERNAL_KEY_STORE',
     ],
     [
       'an unknown custom key store',
@@ -99,12 +99,12 @@ describe('CreateKey', () => {
         KeySpec: 'HMAC_256',
         KeyUsage: 'GENERATE_VERIFY_MAC',
       },
-      'UnsupportedOperationException: KeySpec HMAC_256 is not supported in custom key stores.',
+      'ValidationException: KeySpec HMAC_256 is not supported for Origin AWS_CLOUDHSM',
     ],
     [
       'a multi-Region key in a custom key store',
       { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: 'cks-1', MultiRegion: true },
-      'UnsupportedOperationException: MultiRegion is not supported in custom key stores.',
+      'ValidationException: MultiRegion is not supported for Origin AWS_CLOUDHSM',
     ],
     [
       'too many tags',
@@ -128,8 +128,9 @@ describe('CreateKey', () => {
     ],
     [
       'a policy over the size limit',
-      { Policy: ' '.repeat(LIMITS.kms_policy_max_bytes + 1) },
-      'LimitExceededException: A key policy must not exceed 32768 bytes.',
+      { Policy: 'x'.repeat(LIMITS.kms_policy_max_chars + 1) },
+      'LimitExceededException: Keys support only policies up to 32768 characters long in this ' +
+        'region. The supplied policy was 32769 characters long.',
     ],
     [
       'a policy that locks the caller out',
@@ -360,6 +361,6 @@ test('GetKeyPolicy returns the default policy, or the one that was given', async
     rewritePolicy(Policy),
   );
   expect(await at.refused('GetKeyPolicy', { KeyId, PolicyName: 'other' })).toBe(
-    'NotFoundException: No such policy exists',
+    'ValidationException: The only valid PolicyName is default.',
   );
 });

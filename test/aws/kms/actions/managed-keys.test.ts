@@ -100,7 +100,7 @@ describe('an alias of an AWS managed key', () => {
       Arn: made.KeyId,
       KeyManager: 'AWS',
       Enabled: true,
-      Description: 'Default key that protects my S3 data when no other key is defined',
+      Description: 'Default key that protects my S3 objects when no other key is defined',
     });
     const { CiphertextBlob } = made;
     expect(await at.refused('Decrypt', { CiphertextBlob })).toMatch(/^AccessDeniedException/);

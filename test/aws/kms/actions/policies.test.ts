@@ -67,8 +67,9 @@ describe('PutKeyPolicy', () => {
   test.each<[string, string, string]>([
     [
       'over the size quota',
-      ' '.repeat(LIMITS.kms_policy_max_bytes + 1),
-      'LimitExceededException: A key policy must not exceed 32768 bytes.',
+      'x'.repeat(LIMITS.kms_policy_max_chars + 1),
+      'LimitExceededException: Keys support only policies up to 32768 characters long in this ' +
+        'region. The supplied policy was 32769 characters long.',
     ],
     ['that is not JSON', '{', 'MalformedPolicyDocumentException: Syntax errors in policy.'],
     [
@@ -90,7 +91,7 @@ describe('PutKeyPolicy', () => {
     const { KeyId, Arn } = await at.createKey();
     const named = { KeyId, PolicyName: 'other', Policy: OWN };
     expect(await at.refused('PutKeyPolicy', named)).toBe(
-      'NotFoundException: No such policy exists',
+      'ValidationException: The only valid PolicyName is default.',
     );
     await at.call('DisableKey', { KeyId });
     const Everyone = makePolicy(allow(ROOT.principal.arn), allow(OTHER_ROOT.principal.arn));

@@ -275,7 +275,11 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
       { params: { Tags: [{ TagKey: 'aws:a', TagValue: '' }] } },
       'TagException: Tags beginning with aws: are reserved',
     ],
-    ['an alias reserved for AWS', { aliases: ['alias/aws/s3'] }, 'NotAuthorizedException: '],
+    [
+      'an alias reserved for AWS',
+      { aliases: ['alias/aws/s3'] },
+      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with alias/aws/.',
+    ],
     [
       'an alias that is already in use',
       { aliases: ['alias/taken'] },
