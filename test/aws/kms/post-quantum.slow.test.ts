@@ -100,7 +100,10 @@ describe.each(Object.entries(KEM))('%s', (spec, kem) => {
     const again = await at.call('Decapsulate', { ...request, SharedSecretCiphertextBlob });
     expect(again.SharedSecret).toEqual(made.SharedSecret);
     const short = { ...request, SharedSecretCiphertextBlob: cipherText.subarray(1) };
-    expect(await at.refused('Decapsulate', short)).toBe('InvalidCiphertextException: ');
+    expect(await at.refused('Decapsulate', short)).toBe(
+      `InvalidCiphertextException: SharedSecretCiphertextBlob length mismatch for ${KeySpec} ` +
+        `KeySpec: expected ${cipherText.length} bytes, got ${cipherText.length - 1} bytes.`,
+    );
     const changed = Buffer.from(cipherText);
     changed[0] = (changed[0] ?? 0) ^ 1;
     const other = await at.call('Decapsulate', { ...request, SharedSecretCiphertextBlob: changed });

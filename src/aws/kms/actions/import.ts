@@ -311,8 +311,9 @@ function requireExpected(
   const type = ImportType ?? (key.currentMaterial ? 'EXISTING_KEY_MATERIAL' : 'NEW_KEY_MATERIAL');
   const isNew = type === 'NEW_KEY_MATERIAL';
   if (isKnown && isNew) {
-    throw new KeyspanError(
+    throw new ExplainedError(
       'IncorrectKeyMaterialException',
+      'the material is not new to this key',
       `Key material (id: ${id}) being imported as NEW_KEY_MATERIAL is already associated with ` +
         `KMS key ${key.arn}.`,
     );

@@ -107,13 +107,20 @@ async function findOrCreate(
 }
 
 /**
- * Destroys a wrapping key that is due.
+ * Destroys a wrapping key that is due. The pool's turn goes with its last key.
  * @throws StoreConflict when its record changed meanwhile
  */
 export async function destroyWrappingKey(kms: KmsContext, due: DueWrappingKey): Promise<void> {
+  const turn = await kms.wrappingKeys.findPoolTurn(due);
   const slots = await kms.wrappingKeys.listSlots(due);
   const slot = slots.find(({ key }) => key?.hsmKey === due.hsmKey);
+  const isLast = slots.every((other) => other === slot || !other.key);
   await kms.records.commit(
-    joinParts(await destroyHsmKey(kms, due), removeDuePart(due), slot ? slotPart(slot) : NOTHING),
+    joinParts(
+      await destroyHsmKey(kms, due),
+      removeDuePart(due),
+      slot ? slotPart(slot) : NOTHING,
+      isLast ? turnPart(turn) : NOTHING,
+    ),
   );
 }

@@ -56,10 +56,14 @@ export const slotPart = ({ path, modRevision }: Slot, key?: WrappingKey): Commit
   ],
 });
 
-/** The part of a commit that records the slot that is being handed out. */
-export const turnPart = ({ path, modRevision }: Turn, slot: number): CommitPart => ({
+/** The part of a commit that records the slot that is being handed out, or removes the turn. */
+export const turnPart = ({ path, modRevision }: Turn, slot?: number): CommitPart => ({
   compares: [{ key: path, modRevision }],
-  writes: [{ op: 'put', key: path, value: encodeValue(TURN_VERSION, { slot }) }],
+  writes: [
+    slot === undefined
+      ? { op: 'delete', key: path }
+      : { op: 'put', key: path, value: encodeValue(TURN_VERSION, { slot }) },
+  ],
 });
 
 /**

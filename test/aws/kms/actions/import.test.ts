@@ -274,7 +274,8 @@ describe('ImportKeyMaterial', () => {
       /^ValidationException/,
     );
     expect(text((await at.call('Decrypt', { CiphertextBlob })).Plaintext)).toBe('secret');
-    expect(await ledgerSize(at)).toBe(before);
+    // each of the three imports has added only its wrapping key
+    expect(await ledgerSize(at)).toBe(before + 3);
   });
 
   test('provides policy condition keys, which are absent when their parameters are', async () => {
