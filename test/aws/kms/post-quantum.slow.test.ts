@@ -101,7 +101,7 @@ describe.each(Object.entries(KEM))('%s', (spec, kem) => {
     expect(again.SharedSecret).toEqual(made.SharedSecret);
     const short = { ...request, SharedSecretCiphertextBlob: cipherText.subarray(1) };
     expect(await at.refused('Decapsulate', short)).toBe(
-      `InvalidCiphertextException: SharedSecretCiphertextBlob length mismatch for ${KeySpec} ` +
+      `InvalidCiphertextException: SharedSecretCiphertextBlob length mismatch for ${spec} ` +
         `KeySpec: expected ${cipherText.length} bytes, got ${cipherText.length - 1} bytes.`,
     );
     const changed = Buffer.from(cipherText);

@@ -206,7 +206,7 @@ export function newKey(
   return isShared ? { ...key, sharedVault: kms.vaults.own(caller.region).id } : key;
 }
 
-/** @throws ValidationException for an ML-DSA key with the origin EXTERNAL, if the rule is enforced */
+/** @throws ValidationException for an imported ML-DSA key, if the rule is enforced */
 function applyImportRule(
   { identities }: KmsContext,
   request: KmsRequest<'CreateKey'>,

@@ -185,7 +185,9 @@ function requireReplicaRegion(
   if (to === from) return;
   if (isKnownRegion(to) && findAwsPartition(to) === findAwsPartition(from)) return;
   const subject = `replicating a key from ${from} to ${to}`;
-  const message = `Region ${to} is not a valid Region or multi-Region keys are not supported in Region ${to}.`;
+  const message =
+    `Region ${to} is not a valid Region or multi-Region keys are not supported in ` +
+    `Region ${to}.`;
   const refuse = (reason: string): Error =>
     new ExplainedError('ValidationException', reason, message);
   applyRule(identities, request, { rule: 'impossible-replica', subject }, refuse);

@@ -47,7 +47,8 @@ describe('CreateAlias', () => {
     ],
     [
       'alias/aws/ebs',
-      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with alias/aws/.',
+      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with ' +
+        'alias/aws/.',
     ],
     ['alias/a:b', 'ValidationException: alias/a:b contains invalid characters for an alias'],
     ['alias/', 'InvalidAliasNameException: the alias name is invalid'],

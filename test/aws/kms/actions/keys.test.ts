@@ -84,7 +84,8 @@ describe('CreateKey', () => {
     [
       'an external key id with the wrong origin',
       { XksKeyId: 'k' },
-      'ValidationException: If you specify an XksKeyId, the value of Origin must be EXTERNAL_KEY_STORE',
+      'ValidationException: If you specify an XksKeyId, the value of Origin must be ' +
+        'EXTERNAL_KEY_STORE',
     ],
     [
       'an unknown custom key store',

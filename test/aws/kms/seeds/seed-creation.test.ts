@@ -278,7 +278,8 @@ describe('refusals of CreateKey and CreateAlias leave nothing behind', () => {
     [
       'an alias reserved for AWS',
       { aliases: ['alias/aws/s3'] },
-      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with alias/aws/.',
+      'NotAuthorizedException: The alias name for a customer managed CMK cannot begin with ' +
+        'alias/aws/.',
     ],
     [
       'an alias that is already in use',
