@@ -75,7 +75,7 @@ describe.each(Object.entries(DSA))('%s', (spec, dsa) => {
       `ValidationException: Message type DIGEST is incompatible with key spec ${spec}.`,
     );
     expect(await at.refused('Sign', { ...request, MessageType: 'EXTERNAL_MU' })).toBe(
-      'ValidationException: Digest is invalid length for algorithm ML_DSA_SHAKE_256.',
+      'ValidationException: External Mu is invalid length for algorithm ML_DSA_SHAKE_256.',
     );
     expect(await at.refused('Sign', { ...request, SigningAlgorithm: 'ECDSA_SHA_256' })).toBe(
       `InvalidKeyUsageException: Algorithm ECDSA_SHA_256 is incompatible with key spec ${spec}.`,
@@ -100,7 +100,10 @@ describe.each(Object.entries(KEM))('%s', (spec, kem) => {
     const again = await at.call('Decapsulate', { ...request, SharedSecretCiphertextBlob });
     expect(again.SharedSecret).toEqual(made.SharedSecret);
     const short = { ...request, SharedSecretCiphertextBlob: cipherText.subarray(1) };
-    expect(await at.refused('Decapsulate', short)).toBe('InvalidCiphertextException: ');
+    expect(await at.refused('Decapsulate', short)).toBe(
+      `InvalidCiphertextException: SharedSecretCiphertextBlob length mismatch for ${spec} ` +
+        `KeySpec: expected ${cipherText.length} bytes, got ${cipherText.length - 1} bytes.`,
+    );
     const changed = Buffer.from(cipherText);
     changed[0] = (changed[0] ?? 0) ^ 1;
     const other = await at.call('Decapsulate', { ...request, SharedSecretCiphertextBlob: changed });
