@@ -79,6 +79,8 @@ export interface ServiceSteps<C extends ApiCaller, R extends ServiceRequest, A e
   readonly findCluster?: ((params: unknown) => string | undefined) | undefined;
   /** Called with the number of the audit record after it was written. */
   readonly recorded?: ((request: R, record: number, arrival: Arrival<C, R>) => void) | undefined;
+  /** May add to the answer, after the audit record was written. */
+  readonly complete?: ((answer: A, request: R, door: string) => void) | undefined;
 }
 
 /** Internal failures of the service, which are logged with their cause. */
@@ -142,6 +144,7 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
       if (authorized) await authorized;
       const answer = await steps.run(request);
       this.answered(arrival, answer);
+      steps.complete?.(answer, request, door);
       return answer;
     } catch (error) {
       throw this.refused(arrival, error);

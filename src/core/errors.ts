@@ -87,7 +87,7 @@ export const ERRORS = {
   InvalidCiphertextException:
     'the ciphertext is not from this service, is damaged, or is bound to another encryption ' +
     'context',
-  InvalidGrantIdException: 'the key has no grant with this id',
+  InvalidGrantIdException: 'the grant id is not hexadecimal',
   InvalidGrantTokenException: 'the grant token did not come from CreateGrant',
   InvalidImportTokenException: 'the import token is invalid, or for another KMS key',
   InvalidKeyUsageException: "the KMS key's usage does not allow this operation",

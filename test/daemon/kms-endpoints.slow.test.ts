@@ -298,7 +298,7 @@ describe('over a WebSocket whose upgrade request an IAM user signed', () => {
     const decrypt = { CiphertextBlob, GrantTokens };
     expect(await socket.refusal('Decrypt', decrypt)).toBe('AccessDeniedException');
     const wrong = { ...encrypt, GrantTokens: ['wrong'] };
-    expect(await socket.refusal('Encrypt', wrong)).toBe('InvalidGrantTokenException');
+    expect(await socket.refusal('Encrypt', wrong)).toBe('AccessDeniedException');
   });
 
   test('policies apply as they do on the other endpoints', async () => {

@@ -55,7 +55,7 @@ function uniform<S extends Field>(shape: S): S {
     readonly [name in NameOf<StringShape | ListShape | MapShape | StructureShape>]?: unknown;
   } = shape;
   const { kind, min, max, pattern: constraint, values, secret, key, of, members: fields } = all;
-  const { unlogged } = all;
+  const { unlogged, printedValues } = all;
   const { required: isRequired } = shape;
   const item = of && uniform(of as Shape);
   const uniformShape = {
@@ -65,6 +65,7 @@ function uniform<S extends Field>(shape: S): S {
     max,
     pattern: constraint,
     values,
+    printedValues,
     secret,
     unlogged,
     key,
@@ -80,6 +81,8 @@ interface ParserState {
   readonly isQuoting: boolean;
   /** allocated with the first problem, to keep valid requests fast */
   problems: string[] | undefined;
+  /** the same problems with the enums that AWS prints, some of which are misleading */
+  awsProblems: string[] | undefined;
   /** the first field with a problem whose value must stay out of logs */
   secretField: string | undefined;
   /** a service-specific message that replaces all others */
@@ -102,6 +105,7 @@ export function parseStructure(
     encoding,
     isQuoting,
     problems: undefined,
+    awsProblems: undefined,
     secretField: undefined,
     refusal: undefined,
   };
@@ -116,14 +120,23 @@ export function parseStructure(
 /** AWS's message for one or more violated constraints. */
 export function validationError(
   problems: readonly string[],
-  { secretField: field }: { readonly secretField?: string | undefined } = {},
+  {
+    secretField: field,
+    awsProblems = problems,
+  }: {
+    readonly secretField?: string | undefined;
+    readonly awsProblems?: readonly string[] | undefined;
+  } = {},
 ): KeyspanError {
   const noun = problems.length === 1 ? 'validation error' : 'validation errors';
   const summary = `${problems.length} ${noun} detected`;
   const detail = field
     ? ({ kind: 'quotes-secret', safeMessage: summary, field } as const)
     : undefined;
-  return new KeyspanError('ValidationException', `${summary}: ${problems.join('; ')}`, { detail });
+  const message = `${summary}: ${problems.join('; ')}`;
+  const printed = `${summary}: ${awsProblems.join('; ')}`;
+  const awsMessage = printed === message ? undefined : printed;
+  return new KeyspanError('ValidationException', message, { detail, awsMessage });
 }
 
 /** The constraint violation for a missing field. */
@@ -221,12 +234,20 @@ function readString(
       parsing.refusal ??= `The specified value for ${path} is invalid. ${refusal}`;
     }
     const shown = shape.secret ? undefined : `'${text}'`;
-    for (const constraint of broken) addProblem(parsing, path, constraint, shown);
+    const printed = findViolations(shape, text, shape.printedValues);
+    for (const [at, constraint] of broken.entries()) {
+      addProblem(parsing, path, constraint, shown, printed?.[at]);
+    }
   }
   return text;
 }
 
-function findViolations(shape: StringShape, text: string): string[] | undefined {
+/** AWS's order varies between identical requests. This is its most frequent one. */
+function findViolations(
+  shape: StringShape,
+  text: string,
+  printedValues?: readonly string[],
+): string[] | undefined {
   const { max, min, pattern: constraint, values } = shape;
   const tooLong = max !== undefined && text.length > max;
   const tooShort = min !== undefined && text.length < min;
@@ -235,9 +256,9 @@ function findViolations(shape: StringShape, text: string): string[] | undefined 
   if (!tooLong && !tooShort && !mismatches && !isNotInEnum) return undefined;
   const broken: string[] = [];
   if (tooLong) broken.push(lengthAtMost(max));
-  if (tooShort) broken.push(lengthAtLeast(min));
   if (mismatches) broken.push(satisfiesPattern(constraint));
-  if (isNotInEnum) broken.push(isInSet(values));
+  if (tooShort) broken.push(lengthAtLeast(min));
+  if (isNotInEnum) broken.push(isInSet(printedValues ?? values));
   return broken;
 }
 
@@ -408,7 +429,14 @@ function wrongTypeMessage(value: unknown, wanted: string): string {
 }
 
 /** @param shown the invalid value for the message, if it may be quoted */
-function addProblem(parsing: ParserState, path: string, constraint: string, shown?: string): void {
-  const problem = problemAt(path, constraint, parsing.isQuoting ? shown : undefined);
-  (parsing.problems ??= []).push(problem);
+function addProblem(
+  parsing: ParserState,
+  path: string,
+  constraint: string,
+  shown?: string,
+  awsConstraint = constraint,
+): void {
+  const quoted = parsing.isQuoting ? shown : undefined;
+  (parsing.problems ??= []).push(problemAt(path, constraint, quoted));
+  (parsing.awsProblems ??= []).push(problemAt(path, awsConstraint, quoted));
 }

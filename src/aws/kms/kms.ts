@@ -38,6 +38,7 @@ import type {
   RelatedCall,
 } from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
+import { addAwsFields } from './requests/added-fields.js';
 import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
 import { KeySeeder, SEED } from './seeds/key-seeder.js';
@@ -151,6 +152,9 @@ export class Kms implements AsyncDisposable {
       recorded: (request: KmsRequest, record: number, arrival: KmsArrival) => {
         this.#noteUse(request, record);
         if (request.related) this.#recordRelated(request.related, arrival);
+      },
+      complete: (response: KmsResponse, request: KmsRequest, door: string) => {
+        if (door === 'aws') addAwsFields(parts, request, response);
       },
     } as const;
     this.#service = new AuditedService(steps, dependencies);

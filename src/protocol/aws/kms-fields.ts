@@ -8,6 +8,7 @@ import {
   list,
   oneOf,
   pattern,
+  printedAs,
   required,
   string,
   STRING_MAP,
@@ -139,7 +140,7 @@ export const GRANT_OPERATIONS = [
 ] as const;
 export type GrantOperation = (typeof GRANT_OPERATIONS)[number];
 
-export const KEY_ID = string({ min: 1, max: 2048 });
+export const KEY_ID = string({ min: 1, max: 2048, pattern: pattern('^\\p{ASCII}+$') });
 export const ALIAS_NAME = string({ min: 1, max: 256, pattern: pattern('^[a-zA-Z0-9:/_-]+$') });
 export const DESCRIPTION = string({ min: 0, max: 8192 });
 export const GRANT_TOKEN = string({ min: 1, max: 8192, unlogged: true });
@@ -173,7 +174,21 @@ export const PUBLIC_KEY = blob({ min: 1, max: 8192 });
 export const NUMBER_OF_BYTES = integer({ min: 1, max: 1024 });
 export const PENDING_WINDOW = integer({ min: 1, max: 365 });
 export const ROTATION_PERIOD = integer({ min: 90, max: 2560 });
-export const ENCRYPTION_ALGORITHM = oneOf(...ENCRYPTION_ALGORITHMS);
+export const ENCRYPTION_ALGORITHM = printedAs(
+  oneOf(...ENCRYPTION_ALGORITHMS),
+  ENCRYPTION_ALGORITHMS.toSorted(),
+);
+export const KEY_USAGE = printedAs(oneOf(...KEY_USAGES), [
+  'SIGN_VERIFY',
+  'ENCRYPT_DECRYPT',
+  'GENERATE_VERIFY_MAC',
+  'KEY_AGREEMENT',
+]);
+export const WRAPPING_ALGORITHM = printedAs(
+  oneOf(...WRAPPING_ALGORITHMS),
+  WRAPPING_ALGORITHMS.filter((algorithm) => algorithm !== 'SM2PKE'),
+);
+export const WRAPPING_KEY_SPEC = printedAs(oneOf(...RSA_SPECS, 'SM2'), RSA_SPECS);
 export const POLICY_NAME = string({ min: 1, max: 128, pattern: pattern('[\\w]+') });
 export const POLICY = string({
   min: 1,
@@ -198,7 +213,11 @@ export const MATERIAL_DESCRIPTION = string({
   max: 256,
   pattern: pattern('^[a-zA-Z0-9:/_\\s.-]+$'),
 });
-export const MESSAGE_TYPE = oneOf('RAW', 'DIGEST', 'EXTERNAL_MU', 'PRE_HASH');
+export const MESSAGE_TYPE = printedAs(oneOf('RAW', 'DIGEST', 'EXTERNAL_MU', 'PRE_HASH'), [
+  'RAW',
+  'DIGEST',
+  'EXTERNAL_MU',
+]);
 /** a Nitro enclave for which the result is encrypted */
 export const RECIPIENT = structure({
   KeyEncryptionAlgorithm: oneOf('RSAES_OAEP_SHA_256'),
@@ -207,6 +226,7 @@ export const RECIPIENT = structure({
 
 export const CUSTOM_KEY_STORE_ID = string({ min: 1, max: 64 });
 export const CUSTOM_KEY_STORE_NAME = string({ min: 1, max: 256 });
+export const NEW_CUSTOM_KEY_STORE_NAME = string({ min: 1, max: 256, pattern: pattern('[ -~]+') });
 export const XKS_KEY_ID = string({ min: 1, max: 128, pattern: pattern('^[a-zA-Z0-9-_.]+$') });
 /** fields that CreateCustomKeyStore and UpdateCustomKeyStore share */
 export const CUSTOM_KEY_STORE = {
@@ -244,20 +264,48 @@ export const CUSTOM_KEY_STORE = {
       string({ min: 43, max: 64, pattern: pattern('^[a-zA-Z0-9\\/+=]+$'), secret: true }),
     ),
   }),
-  XksProxyConnectivity: oneOf('PUBLIC_ENDPOINT', 'VPC_ENDPOINT_SERVICE'),
+  XksProxyConnectivity: oneOf('VPC_ENDPOINT_SERVICE', 'PUBLIC_ENDPOINT'),
 };
+
+/** AWS's message lists the specs of KMS keys, none of which is valid here. */
+const DATA_KEY_SPEC = printedAs(oneOf('AES_256', 'AES_128'), [
+  ...RSA_SPECS,
+  ...ECC_SPECS,
+  'ECC_NIST_EDWARDS25519',
+  'SYMMETRIC_DEFAULT',
+  ...HMAC_SPECS,
+  'SM2',
+  ...ML_DSA_SPECS,
+]);
+const DATA_KEY_PAIR_SPEC = printedAs(oneOf(...DATA_KEY_PAIR_SPECS), [
+  'RSA_2048',
+  'ECC_NIST_P384',
+  'ML_KEM_512',
+  'ECC_NIST_EDWARDS25519',
+  'ML_DSA_87',
+  'ML_DSA_65',
+  'ECC_NIST_P256',
+  'ML_KEM_1024',
+  'ML_KEM_768',
+  'ML_DSA_44',
+  'ECC_NIST_P521',
+  'RSA_3072',
+  'SM2',
+  'ECC_SECG_P256K1',
+  'RSA_4096',
+]);
 
 export const DATA_KEY = {
   KeyId: required(KEY_ID),
   EncryptionContext: STRING_MAP,
   NumberOfBytes: NUMBER_OF_BYTES,
-  KeySpec: oneOf('AES_256', 'AES_128'),
+  KeySpec: DATA_KEY_SPEC,
   GrantTokens: GRANT_TOKENS,
   DryRun: BOOLEAN,
 };
 export const DATA_KEY_PAIR = {
   KeyId: required(KEY_ID),
-  KeyPairSpec: required(oneOf(...DATA_KEY_PAIR_SPECS)),
+  KeyPairSpec: required(DATA_KEY_PAIR_SPEC),
   EncryptionContext: STRING_MAP,
   GrantTokens: GRANT_TOKENS,
   DryRun: BOOLEAN,

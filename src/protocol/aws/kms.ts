@@ -33,7 +33,8 @@ const MAC = {
 
 /**
  * The request and response of each action in AWS's model (TrentService 2014-11-01). The rest of an
- * action is declared beside its handler, in src/aws/kms/actions.
+ * action is declared beside its handler, in src/aws/kms/actions. A validation message lists the
+ * invalid fields in the order that they have here.
  */
 export const KMS_SCHEMAS = {
   CancelKeyDeletion: changes(field.ONLY_KEY, result.ONLY_KEY),
@@ -68,7 +69,7 @@ export const KMS_SCHEMAS = {
       {
         Policy: field.POLICY,
         Description: field.DESCRIPTION,
-        KeyUsage: oneOf(...field.KEY_USAGES),
+        KeyUsage: field.KEY_USAGE,
         CustomerMasterKeySpec: oneOf(...field.CUSTOMER_MASTER_KEY_SPECS),
         KeySpec: oneOf(...field.KEY_SPECS),
         Origin: oneOf(...field.ORIGINS),
@@ -139,8 +140,8 @@ export const KMS_SCHEMAS = {
     {
       CustomKeyStoreId: field.CUSTOM_KEY_STORE_ID,
       CustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
-      Limit: field.LIMIT,
       Marker: field.MARKER,
+      Limit: field.LIMIT,
     },
     { CustomKeyStores: required(list(result.CUSTOM_KEY_STORE)), ...result.PAGE },
   ),
@@ -230,8 +231,8 @@ export const KMS_SCHEMAS = {
     reads(
       {
         KeyId: required(field.KEY_ID),
-        WrappingAlgorithm: required(oneOf(...field.WRAPPING_ALGORITHMS)),
-        WrappingKeySpec: required(oneOf('RSA_2048', 'RSA_3072', 'RSA_4096', 'SM2')),
+        WrappingAlgorithm: required(field.WRAPPING_ALGORITHM),
+        WrappingKeySpec: required(field.WRAPPING_KEY_SPEC),
       },
       {
         KeyId: KEY_ID,
@@ -255,10 +256,10 @@ export const KMS_SCHEMAS = {
   ImportKeyMaterial: changes(
     {
       KeyId: required(field.KEY_ID),
+      ExpirationModel: oneOf('KEY_MATERIAL_DOES_NOT_EXPIRE', 'KEY_MATERIAL_EXPIRES'),
       ImportToken: required(field.CIPHERTEXT),
       EncryptedKeyMaterial: required(field.CIPHERTEXT),
       ValidTo: TIMESTAMP,
-      ExpirationModel: oneOf('KEY_MATERIAL_EXPIRES', 'KEY_MATERIAL_DOES_NOT_EXPIRE'),
       ImportType: oneOf('NEW_KEY_MATERIAL', 'EXISTING_KEY_MATERIAL'),
       KeyMaterialDescription: field.MATERIAL_DESCRIPTION,
       KeyMaterialId: field.MATERIAL_ID,
@@ -271,10 +272,10 @@ export const KMS_SCHEMAS = {
   ),
   ListGrants: reads(
     {
-      Limit: field.LIMIT,
-      Marker: field.MARKER,
       KeyId: required(field.KEY_ID),
       GrantId: field.GRANT_ID,
+      Limit: field.LIMIT,
+      Marker: field.MARKER,
       GranteePrincipal: field.PRINCIPAL_ID,
       GranteeServicePrincipal: field.SERVICE_PRINCIPAL,
     },
@@ -375,8 +376,8 @@ export const KMS_SCHEMAS = {
   UpdateCustomKeyStore: changes(
     {
       CustomKeyStoreId: required(field.CUSTOM_KEY_STORE_ID),
-      NewCustomKeyStoreName: field.CUSTOM_KEY_STORE_NAME,
       ...field.CUSTOM_KEY_STORE,
+      NewCustomKeyStoreName: field.NEW_CUSTOM_KEY_STORE_NAME,
     },
     {},
   ),

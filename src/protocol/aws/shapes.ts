@@ -19,6 +19,8 @@ export interface StringShape<V extends string = string> {
   readonly max?: number;
   readonly pattern?: Pattern;
   readonly values?: readonly V[];
+  /** the enum as AWS's validation message prints it, if that differs from `values` */
+  readonly printedValues?: readonly string[];
   /** whether errors must not quote the value */
   readonly secret?: boolean;
   /** whether logs must not quote the value, although AWS's errors do */
@@ -102,6 +104,10 @@ export const oneOf = <const V extends string>(...values: readonly V[]): StringSh
   kind: 'string',
   values,
 });
+export const printedAs = <V extends string>(
+  shape: StringShape<V>,
+  printedValues: readonly string[],
+): StringShape<V> => ({ ...shape, printedValues });
 export const integer = (bounds: Omit<IntegerShape, 'kind'> = {}): IntegerShape => ({
   kind: 'integer',
   ...bounds,

@@ -86,12 +86,12 @@ test('such a key is deleted when its waiting period ends', async () => {
 test('other keys get neither such an id nor such an ARN', async () => {
   const { KeyMetadata } = await kms.createKey();
   expect(KeyMetadata?.Arn).toContain(':123456789012:');
+  await expect(kms.describeKey({ KeyId: 'other-key' })).rejects.toThrow('Invalid keyId');
   for (const KeyId of [
-    'other-key',
     `${PREFIX}:key/${KeyMetadata?.KeyId}`,
     `${PREFIX}9:key/mrk-1`,
   ]) {
-    await expect(kms.describeKey({ KeyId })).rejects.toThrow('Invalid keyId');
+    await expect(kms.describeKey({ KeyId })).rejects.toThrow('is not authorized');
   }
   const Tags = [{ TagKey: '_custom_id_', TagValue: 'other-key' }];
   await expect(kms.createKey({ Tags })).rejects.toThrow('must be a UUID');

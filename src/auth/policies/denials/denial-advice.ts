@@ -64,6 +64,18 @@ export function explainDenial(checks: readonly Authorization[]): DenialExplanati
   return reason === whole.reason ? whole : { ...whole, reasonWithoutValues: reason };
 }
 
+/** Puts a sentence before the reason for a denial. */
+export function addPreface(preface: string, denial: DenialExplanation): DenialExplanation {
+  const { reason, reasonWithoutValues } = denial;
+  return {
+    ...denial,
+    reason: shorten(`${preface} ${reason}`),
+    ...(reasonWithoutValues && {
+      reasonWithoutValues: shorten(`${preface} ${reasonWithoutValues}`),
+    }),
+  };
+}
+
 function explainWith(checks: readonly Authorization[], wording: Wording): DenialExplanation {
   const reasons: string[] = [];
   const fixes: PolicyFix[] = [];

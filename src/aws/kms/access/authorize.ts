@@ -1,5 +1,6 @@
 import { keyArn } from '../../../core/arn.js';
 import {
+  addPreface,
   allowEverything,
   DeniedError,
   explainDenial,
@@ -34,9 +35,9 @@ import { findBackingKeyId } from '../key-stores/key-store-lookup.js';
 import { findKeyById } from '../keys/key-lookup.js';
 import {
   findCoveringGrant,
+  hasUnknownToken,
   isForeignGrant,
   readTokens,
-  requireKnownTokens,
   type CoveringGrant,
   type GrantNeed,
   type IdentityVerdict,
@@ -80,7 +81,7 @@ function endSimulation(permission: string, questions: readonly KeyAuthorization[
 /**
  * Authorizes a request on a key, using the key's policy, the caller's own policies, and grants.
  * @param next a key that the request is authorized on afterwards; a denial explains both
- * @throws AccessDeniedException, InvalidGrantTokenException
+ * @throws AccessDeniedException
  */
 export function authorizeKey<A extends KmsAction>(
   kms: KmsContext,
@@ -116,7 +117,6 @@ export function authorizeKey<A extends KmsAction>(
     if (!matchesById(kms.identities)) return;
   }
   notePredecessor(request, access, tokens);
-  requireKnownTokens(kms, request);
   // the audit record names both keys, although the second one is never reached
   if (next) request.key = next.key.arn;
   const later = next && {
@@ -131,8 +131,15 @@ export function authorizeKey<A extends KmsAction>(
     )
     .map((one) => ({ access: one, resource: one.key.arn, tokens }));
   const reason = findDenyReason({ access, resource: key.arn, tokens }, decision);
-  throw denied(denialMessage(access, key.arn, reason), checks);
+  const explanation = explainChecks(checks);
+  throw new DeniedError(
+    'AccessDeniedException',
+    denialMessage(access, key.arn, reason),
+    hasUnknownToken(kms, request) ? addPreface(UNKNOWN_TOKEN, explanation) : explanation,
+  );
 }
+
+const UNKNOWN_TOKEN = 'A token in GrantTokens is unknown, and was ignored.';
 
 const BY_ID = { isById: true };
 const BY_NAME = { isById: false };

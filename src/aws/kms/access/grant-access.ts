@@ -127,7 +127,7 @@ const listTokens = ({ params }: KmsRequest): readonly string[] | undefined =>
 
 /**
  * Returns the store paths of the grants whose tokens are in the request. The grants may no longer
- * exist. Unknown tokens are skipped, because AWS ignores those that the caller does not need.
+ * exist. Unknown tokens are skipped, as on AWS.
  */
 export function readTokens(kms: KmsContext, request: KmsRequest): ReadonlySet<string> | undefined {
   const given = listTokens(request);
@@ -135,13 +135,8 @@ export function readTokens(kms: KmsContext, request: KmsRequest): ReadonlySet<st
   return new Set(given.flatMap((token) => kms.grantTokens.find(token) ?? []));
 }
 
-/**
- * Call it before denying a request, whose caller may have relied on an unknown token.
- * @throws InvalidGrantTokenException
- */
-export function requireKnownTokens(kms: KmsContext, request: KmsRequest): void {
-  for (const token of listTokens(request) ?? []) kms.grantTokens.read(token);
-}
+export const hasUnknownToken = (kms: KmsContext, request: KmsRequest): boolean =>
+  listTokens(request)?.some((token) => kms.grantTokens.find(token) === undefined) === true;
 
 /** Whether an ARN in a grant names this principal, or the role of its session. */
 function isNamed(
@@ -201,14 +196,14 @@ export function requireRetirable(
     verdict === 'not allowed' &&
     isForeignGrant(principal, grant) &&
     isNamedToRetire(kms, principal, grant);
-  const lacking = lacksPermission ? 'identity-based policy' : 'grant';
+  const isUpToPolicies =
+    verdict === 'denied' || lacksPermission || isInvolvedAccount(principal, grant);
+  const lacking = isUpToPolicies ? 'identity-based policy' : 'grant';
   const why =
     verdict === 'denied'
       ? 'with an explicit deny in an identity-based policy'
       : `because no ${lacking} allows the kms:RetireGrant action`;
   const message = `${who} on resource: ${grant.keyArn} ${why}`;
-  const isUpToPolicies =
-    verdict === 'denied' || lacksPermission || isInvolvedAccount(principal, grant);
   const unrelated = 'The grant lets neither the caller nor its account retire it.';
   throw new DeniedError('AccessDeniedException', message, isUpToPolicies ? explain() : unrelated);
 }

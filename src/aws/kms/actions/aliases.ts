@@ -11,7 +11,7 @@ import { aliasNotFound, findKeyById, isAlias } from '../keys/key-lookup.js';
 import { invalid, isSameType } from '../formats/key-spec.js';
 import type { PageRequest } from '../cache/record-cache.js';
 import { listedAliases, type ListedAlias } from './managed-keys.js';
-import { paginate, readMarker } from '../keys/pagination.js';
+import { paginate, readAliasMarker } from '../keys/pagination.js';
 import {
   simulatedSeconds,
   encodeAlias,
@@ -204,7 +204,7 @@ async function listAliases(
   const { KeyId, Limit = LIST_LIMIT, Marker } = request.params;
   const key = KeyId === undefined ? undefined : findKeyById(kms.records, request, KeyId);
   authorizeAccount(kms, request);
-  const after = readMarker(Marker);
+  const after = readAliasMarker(Marker);
   const size = Math.min(Limit, LIMITS.kms_page_max);
   const page = { after, limit: size + 1 };
   const { account } = caller.principal;

@@ -4,6 +4,7 @@ import {
   INVALID_CONTEXT,
   noteStoredContext,
 } from '../../../auth/rules/encryption-contexts.js';
+import { isKeyspanError } from '../../../core/errors.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
 import type { EncryptionContext } from '../formats/ciphertext.js';
 import type { KmsContext, KmsRequest } from '../requests/request.js';
@@ -32,4 +33,20 @@ export function checkContexts(
   if (!wanted) return;
   const added = stored ? [...wanted].filter(([name, value]) => stored.get(name) !== value) : wanted;
   checkNewContext(identities, request, added, refuse);
+}
+
+/**
+ * AWS refuses an empty value before it decrypts. Keyspan first tries the ciphertext, and applies
+ * the rule only if it does not open, because no data can be lost then.
+ * @param failure the vault's error
+ * @throws ValidationException
+ */
+export function checkFailedContext(
+  { identities }: KmsContext,
+  request: Pick<KmsRequest, 'caller' | 'call'>,
+  stored: EncryptionContext | undefined,
+  failure: unknown,
+): void {
+  if (request.call.isContextChecked || !isKeyspanError(failure, 'VaultDataInvalid')) return;
+  checkNewContext(identities, request, stored ?? [], refuse);
 }

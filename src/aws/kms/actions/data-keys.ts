@@ -102,6 +102,11 @@ async function createDataKeyPair(
     const message = `KeyPairSpec ${KeyPairSpec} is not available in the China Regions.`;
     throw new KeyspanError('UnsupportedOperationException', message);
   }
+  if (KeyPairSpec === 'SM2' && !isInChina(key)) {
+    const { code, message } = unsupported('KeyPairSpec SM2', 'SoftHSM does not implement it');
+    const awsMessage = 'DataKeyPairSpec SM2 is not supported in this Region';
+    throw new KeyspanError(code, message, { awsMessage });
+  }
   const { spec } = toVaultKeyKind({ spec: KeyPairSpec, usage: 'SIGN_VERIFY' });
   if (!isPairSpec(spec)) throw unsupported(`KeyPairSpec ${KeyPairSpec}`);
   const input = { spec, aad, withPlaintext };

@@ -12,6 +12,7 @@ import { requireUse } from '../keys/key.js';
 import {
   findCiphertextKey,
   findKey,
+  MissingKeyError,
   type FoundKey,
   type LookupContext,
 } from '../keys/key-lookup.js';
@@ -29,7 +30,7 @@ import type { StoredKey } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
 import { invalidCiphertext } from '../requests/vault-errors.js';
 import { verifyRecipient, secretField } from '../recipients/recipient.js';
-import { checkContexts } from './context-rule.js';
+import { checkContexts, checkFailedContext } from './context-rule.js';
 import { dryRun } from './dry-run.js';
 
 export const ENCRYPTION_ACTIONS = {
@@ -116,7 +117,13 @@ async function decrypt(kms: KmsContext, request: KmsRequest<'Decrypt'>): Promise
   if (source.ignored) throw dryRun();
   const method = { algorithm: encryptionAlgorithm, context: encryptionContext };
   const opened = openSource(kms, source, method);
-  const plaintext = await open(opened, call);
+  let plaintext: Uint8Array;
+  try {
+    plaintext = await open(opened, call);
+  } catch (error) {
+    checkFailedContext(kms, request, encryptionContext, error);
+    throw error;
+  }
   if (params.DryRun) throw dryRun(plaintext);
   request.used = key;
   return {
@@ -174,7 +181,10 @@ async function reEncrypt(kms: KmsContext, request: KmsRequest<'ReEncrypt'>): Pro
   const isExternal = from.origin === 'EXTERNAL_KEY_STORE';
   if (source.ciphertext && !isExternal)
     requirePlaintextFits(target, source.ciphertext.ciphertext.length);
-  const blob = await reencryptData(opened, target, call);
+  const blob = await reencryptData(opened, target, call).catch((error: unknown) => {
+    checkFailedContext(kms, request, params.SourceEncryptionContext, error);
+    throw error;
+  });
   if (params.DryRun) throw dryRun();
   request.used = to;
   request.usedSource = from;
@@ -256,7 +266,7 @@ function findSource(
     if (key) return { key, ...common, isOfCiphertext: true };
     const related = ciphertext && findRelatedKey(kms, lookup, ciphertext, keyId);
     if (related) return { key: related, ...common, isOfCiphertext: true, namesOtherRegion: true };
-    return { ...findKey(kms.records, lookup, keyId), ...common, isOfCiphertext: false };
+    return { ...findNamedSource(kms, lookup, keyId, ciphertext), ...common, isOfCiphertext: false };
   }
   if (!ciphertext && algorithm !== 'SYMMETRIC_DEFAULT') {
     const reason =
@@ -267,6 +277,23 @@ function findSource(
   const key = findCiphertextKey(kms.records, lookup, ciphertext);
   if (key) return { key, ...common, isOfCiphertext: true };
   throw wasConvertedToText(blob) ? invalidCiphertext() : unknownSource(kms, lookup, ciphertext);
+}
+
+/** Like `findKey`, but a missing key is the wrong one if the ciphertext names another. */
+function findNamedSource(
+  { records }: KmsContext,
+  lookup: LookupContext,
+  keyId: string,
+  ciphertext: ParsedCiphertext | undefined,
+): FoundKey {
+  try {
+    return findKey(records, lookup, keyId);
+  } catch (error) {
+    const isWrong =
+      ciphertext && error instanceof MissingKeyError && !error.isAbout(ciphertext.keyId);
+    if (!isWrong) throw error;
+    throw new KeyspanError('IncorrectKeyException', error.message, { awsMessage: INCORRECT_KEY });
+  }
 }
 
 /** A bare key id refers to the caller's account, unless the ciphertext names the same key. */

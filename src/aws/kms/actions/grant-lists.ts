@@ -38,16 +38,16 @@ async function listGrants(
   if (GranteePrincipal !== undefined && GranteeServicePrincipal !== undefined) {
     throw invalid('You can specify either GranteePrincipal or GranteeServicePrincipal.');
   }
-  if (GranteeServicePrincipal !== undefined) throw servicesOnly('GranteeServicePrincipal');
   const grantee =
     GranteePrincipal && readGrantPrincipal(resolveUniqueId(kms.identities, GranteePrincipal));
   if (grantee) checkFilter(kms, request, grantee);
   const after = readMarker(Marker);
   const size = Math.min(Limit, LIMITS.kms_page_max);
+  const filter = { grantee, service: GranteeServicePrincipal, after, limit: size + 1 };
   const found =
     GrantId === undefined
-      ? findKeyGrants(kms, key, { grantee, after, limit: size + 1 })
-      : grantById(kms, key, GrantId).filter((grant) => isGrantee(grant, grantee));
+      ? findKeyGrants(kms, key, filter)
+      : [findGrant(kms, key, GrantId) ?? []].flat().filter((grant) => isGrantee(grant, filter));
   const { items, fields } = paginate(found, size, (grant) => grant.id);
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
@@ -58,14 +58,8 @@ function checkFilter({ identities }: KmsContext, request: KmsRequest, name: stri
   checkPrincipals(identities, request, named);
 }
 
-/** @throws InvalidGrantIdException */
-function grantById(kms: KmsContext, key: StoredKey, id: string): StoredGrant[] {
-  const grant = findGrant(kms, key, id);
-  if (grant) return [grant];
-  throw new KeyspanError('InvalidGrantIdException', `Invalid grant ID '${id}'`);
-}
-
-function isGrantee(grant: StoredGrant, grantee: string | undefined): boolean {
+function isGrantee(grant: StoredGrant, { grantee, service }: GrantFilter): boolean {
+  if (service !== undefined) return grant.granteeService === service;
   if (grantee === undefined) return true;
   if (grant.grantee === undefined) return false;
   return comparablePrincipal(grant.grantee) === comparablePrincipal(grantee);
@@ -73,16 +67,14 @@ function isGrantee(grant: StoredGrant, grantee: string | undefined): boolean {
 
 interface GrantFilter {
   readonly grantee: string | undefined;
+  readonly service: string | undefined;
   readonly after: string | undefined;
   readonly limit: number;
 }
 
 /** Lists a key's grants that have not been revoked or retired, sorted by id. */
-function findKeyGrants(
-  kms: KmsContext,
-  key: StoredKey,
-  { grantee, after, limit }: GrantFilter,
-): StoredGrant[] {
+function findKeyGrants(kms: KmsContext, key: StoredKey, filter: GrantFilter): StoredGrant[] {
+  const { grantee, after, limit } = filter;
   const { grants } = kms.records;
   if (grantee !== undefined) {
     const prefix = KEYSPACE.kmsGrants(key.account, key.region, key.id);
@@ -92,7 +84,7 @@ function findKeyGrants(
   const found: StoredGrant[] = [];
   for (let from = after; found.length < limit;) {
     const page = grants.page(key, { after: from, limit });
-    found.push(...page.filter((grant) => grant.endedAt === undefined));
+    found.push(...page.filter((grant) => grant.endedAt === undefined && isGrantee(grant, filter)));
     if (page.length < limit) break;
     from = page.at(-1)?.id;
   }
@@ -130,7 +122,8 @@ async function listRetirableGrants(
   if ((RetiringPrincipal === undefined) === (RetiringServicePrincipal === undefined)) {
     throw invalid('You must specify either RetiringPrincipal or RetiringServicePrincipal.');
   }
-  if (RetiringPrincipal === undefined) throw servicesOnly('RetiringServicePrincipal');
+  if (RetiringPrincipal === undefined)
+    throw new DeniedError('AccessDeniedException', SERVICES_ONLY);
   const name = resolveUniqueId(kms.identities, RetiringPrincipal);
   if (isUniqueId(name)) {
     throw new KeyspanError('NotFoundException', `Retiring principal ${name} could not be found`);
@@ -154,25 +147,22 @@ async function listRetirableGrants(
   return { Grants: items.map((grant) => toListEntry(kms, grant)), ...fields };
 }
 
-const servicesOnly = (field: string): KeyspanError =>
-  new DeniedError(
-    'AccessDeniedException',
-    `The ${field} filter is only usable by callers in a service principal.`,
-  );
+const SERVICES_ONLY =
+  'The RetiringServicePrincipal filter is only usable by callers in a service principal.';
 
 /** KMS API, GrantListEntry */
 function toListEntry({ identities }: KmsContext, grant: StoredGrant): KmsResponse {
   const constraints = describeConstraints(grant.constraints);
   const show = (arn: string | undefined): string | undefined =>
     arn && showPrincipal(identities, grant.principalIds, arn);
-  const grantee = show(grant.grantee) ?? grant.granteeService;
+  const grantee = show(grant.grantee);
   const retiring = show(grant.retiring) ?? grant.retiringService;
   return {
     KeyId: grant.keyArn,
     GrantId: grant.id,
     Name: grant.name ?? '',
     CreationDate: grant.createdAt,
-    GranteePrincipal: grantee,
+    ...(grantee !== undefined && { GranteePrincipal: grantee }),
     ...(retiring !== undefined && { RetiringPrincipal: retiring }),
     IssuingAccount: grant.issuer,
     Operations: grant.operations,

@@ -1,11 +1,13 @@
 import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { KeyspanError } from '../../../core/errors.js';
-import { newGrantId, type GrantId } from '../../../core/ids.js';
+import type { GrantId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { lastPart } from '../../../core/arn.js';
 import { requireQuota, type QuotaItem } from '../../../store/quotas.js';
 import { KEYSPACE } from '../../../store/keyspace.js';
+import { formatUndisclosedDenial } from '../../../auth/policies/denial.js';
+import { DeniedError } from '../../../auth/policies/denials/denial-advice.js';
 import { bindPrincipals, findOrphanedId } from '../../../auth/policies/principal-ids.js';
 import { noteGrantContext } from '../../../auth/rules/encryption-contexts.js';
 import { checkPrincipals } from '../../../auth/rules/named-principals.js';
@@ -35,10 +37,11 @@ import {
   readTerms,
   requireGrantable,
 } from '../grants/grant-terms.js';
+import { checkGrantId, chooseGrantId } from '../grants/grant-ids.js';
 import { resolveUniqueId } from '../grants/unique-ids.js';
 import { requireState } from '../keys/key.js';
 import { keyUnchanged } from '../keys/key-change.js';
-import { findKeyById } from '../keys/key-lookup.js';
+import { findKeyById, isAlias } from '../keys/key-lookup.js';
 import { invalid } from '../formats/key-spec.js';
 import { simulatedSeconds, type StoredKey } from '../records/records.js';
 import type { KmsActions, KmsResponse, KmsContext, KmsRequest } from '../requests/request.js';
@@ -85,13 +88,13 @@ async function createGrant(
   });
   const namesakes = findNamesakes(kms, key, terms);
   const known = namesakes.find((grant) => !isOrphaned(kms, grant));
-  const id = newGrantId();
+  const principalIds = bindPrincipals(kms.identities, names);
+  const id = chooseGrantId(kms, key, terms, principalIds);
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id);
   const counted = grantQuota(kms, key, path);
   if (!known) requireQuota(counted);
   if (params.DryRun) throw dryRun();
   if (known) return grantResponse(kms, known.path);
-  const principalIds = bindPrincipals(kms.identities, names);
   const createdAt = simulatedSeconds(kms.clock);
   const grant = {
     ...terms,
@@ -223,14 +226,25 @@ function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): Sto
   if (KeyId === undefined || GrantId === undefined) {
     throw invalid('You must specify either a grant token or a key ID and a grant ID.');
   }
+  if (!KeyId.startsWith('arn:') && !isAlias(KeyId)) {
+    const message = `RetireGrant needs the key's ARN, which DescribeKey returns for '${KeyId}'.`;
+    throw new KeyspanError('NotFoundException', message);
+  }
   const key = findKeyById(kms.records, request, KeyId);
   const grant = findGrant(kms, key, GrantId);
-  if (!grant) throw grantNotFound(GrantId);
-  return grant;
+  if (grant) return grant;
+  request.resource = key.arn;
+  const denied = { principal: request.caller.principal, action: 'kms:RetireGrant' };
+  const reason = `The key has no grant ${GrantId}. It may have been revoked or retired.`;
+  throw new DeniedError('AccessDeniedException', formatUndisclosedDenial(denied), reason);
 }
 
-/** Finds a grant that has not been revoked or retired. */
+/**
+ * Finds a grant that has not been revoked or retired.
+ * @throws InvalidGrantIdException
+ */
 export function findGrant(kms: KmsContext, key: StoredKey, id: string): StoredGrant | undefined {
+  checkGrantId(id);
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id as GrantId);
   const grant = kms.records.grants.at(path);
   return grant?.endedAt === undefined ? grant : undefined;

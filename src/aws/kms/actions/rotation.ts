@@ -9,7 +9,7 @@ import { duePath, type DueKey } from '../records/due-keys.js';
 import { invalid, isSymmetric } from '../formats/key-spec.js';
 import { findPendingMaterial, isUsable } from '../keys/imported-materials.js';
 import { requireOrigin, requireState } from '../keys/key.js';
-import { paginate, readMarker } from '../keys/pagination.js';
+import { invalidMarker, paginate, readMarker } from '../keys/pagination.js';
 import { changeWithReplicas, findPrimary, relatedKeys } from '../keys/related-keys.js';
 import {
   simulatedSeconds,
@@ -250,7 +250,7 @@ async function listKeyRotations(
   const after = readMarker(Marker);
   const all = kms.records.materials(key);
   const begin = after === undefined ? 0 : all.findIndex((material) => material.id === after) + 1;
-  if (after !== undefined && begin === 0) throw new KeyspanError('InvalidMarkerException');
+  if (after !== undefined && begin === 0) throw invalidMarker();
   const includesFirst = IncludeKeyMaterial === 'ALL_KEY_MATERIAL';
   const found = all.slice(begin).filter((material) => includesFirst || material.rotation);
   const { items, fields } = paginate(found, Limit, (material) => material.id);

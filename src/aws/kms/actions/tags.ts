@@ -106,7 +106,8 @@ async function listResourceTags(
   const { Limit = LIST_LIMIT, Marker } = request.params;
   const key = findAuthorized(kms, request);
   const sorted = key.tags.toSorted((a, b) => (a.key < b.key ? -1 : 1));
-  const { items, fields } = pageByName(sorted, { Limit, Marker }, (tag) => tag.key);
+  const awsMessage = `Invalid NextMarker: ${Marker}`;
+  const { items, fields } = pageByName(sorted, { Limit, Marker }, (tag) => tag.key, awsMessage);
   return { Tags: items.map((tag) => ({ TagKey: tag.key, TagValue: tag.value })), ...fields };
 }
 

@@ -19,25 +19,25 @@ type Constraints = GrantRecord['constraints'];
 
 const SERVICE = /^(?:[a-z0-9-]+\.)+amazonaws\.com(?:\.cn)?$/;
 
-/** Operations that grants on any key may allow. */
-const ALWAYS: readonly GrantOperation[] = ['CreateGrant', 'DescribeKey', 'RetireGrant'];
+/** Operations that grants on any key may allow. These lists have the order of AWS's message. */
+const ALWAYS: readonly GrantOperation[] = ['CreateGrant', 'RetireGrant', 'DescribeKey'];
 const SYMMETRIC: readonly GrantOperation[] = [
   'Decrypt',
   'Encrypt',
-  'GenerateDataKey',
-  'GenerateDataKeyPair',
-  'GenerateDataKeyPairWithoutPlaintext',
-  'GenerateDataKeyWithoutPlaintext',
   'ReEncryptFrom',
   'ReEncryptTo',
+  'GenerateDataKey',
+  'GenerateDataKeyWithoutPlaintext',
+  'GenerateDataKeyPair',
+  'GenerateDataKeyPairWithoutPlaintext',
 ];
 /** Operations by key usage; for ENCRYPT_DECRYPT, those of asymmetric keys. */
 const BY_USAGE: Readonly<Record<KeyUsage, readonly GrantOperation[]>> = {
-  ENCRYPT_DECRYPT: ['Decrypt', 'Encrypt', 'GetPublicKey', 'ReEncryptFrom', 'ReEncryptTo'],
+  ENCRYPT_DECRYPT: ['GetPublicKey', 'Decrypt', 'Encrypt', 'ReEncryptFrom', 'ReEncryptTo'],
   SIGN_VERIFY: ['GetPublicKey', 'Sign', 'Verify'],
   GENERATE_VERIFY_MAC: ['GenerateMac', 'VerifyMac'],
-  KEY_AGREEMENT: ['DeriveSharedSecret', 'GetPublicKey'],
-  ENCAPSULATE_DECAPSULATE: ['Decapsulate', 'Encapsulate', 'GetPublicKey'],
+  KEY_AGREEMENT: ['GetPublicKey', 'DeriveSharedSecret'],
+  ENCAPSULATE_DECAPSULATE: ['GetPublicKey', 'Encapsulate', 'Decapsulate'],
 };
 
 /**
@@ -152,11 +152,15 @@ export function requireGrantable(
   { operations, constraints }: GrantTerms,
 ): void {
   const isSymmetric = key.spec === 'SYMMETRIC_DEFAULT';
-  const possible = isSymmetric ? SYMMETRIC : BY_USAGE[key.usage];
-  for (const operation of operations) {
-    if (ALWAYS.includes(operation) || possible.includes(operation)) continue;
-    const what = `key spec is ${key.spec} and key usage is ${key.usage}`;
-    throw invalid(`${key.arn} ${what}, which is not valid for ${operation} in a grant.`);
+  const possible = [...ALWAYS, ...(isSymmetric ? SYMMETRIC : BY_USAGE[key.usage])];
+  const impossible = operations.filter((operation) => !possible.includes(operation));
+  if (impossible.length > 0) {
+    const kind =
+      isSymmetric || key.usage === 'GENERATE_VERIFY_MAC' ? 'a symmetric' : 'an asymmetric';
+    throw invalid(
+      `Operations [${impossible.join(', ')}] are not supported when creating a grant for ${kind} ` +
+        `KMS key with key usage ${key.usage}. Valid operations are [${possible.join(', ')}]`,
+    );
   }
   if (isSymmetric || (!constraints.equals && !constraints.subset)) return;
   throw invalid(

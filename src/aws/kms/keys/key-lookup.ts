@@ -1,4 +1,4 @@
-import { aliasArn, getAwsPartition, isAccount, keyArn, parseArn } from '../../../core/arn.js';
+import { aliasArn, getAwsPartition, isAccount, keyArn } from '../../../core/arn.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { withKind } from '../../../core/errors/detail.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
@@ -22,6 +22,20 @@ export interface LookupContext {
   readonly action: string;
 }
 
+/** The caller's account has no key with a well-formed id. */
+export class MissingKeyError extends KeyspanError {
+  readonly #id: string;
+
+  constructor(id: string, message: string) {
+    super('NotFoundException', message);
+    this.#id = id;
+  }
+
+  isAbout(id: string): boolean {
+    return this.#id === id;
+  }
+}
+
 /**
  * Resolves a KeyId parameter: an id, a key ARN, an alias name or an alias ARN.
  * @throws NotFoundException with AWS's message; AccessDeniedException for an unknown key in another
@@ -37,7 +51,7 @@ export function findKey(records: RecordCache, lookup: LookupContext, given: stri
   if (given.startsWith('alias/')) return keyByAlias(records, own, caller, given);
   const seeded = findByFreeArn(records, caller, given);
   if (seeded) return seeded;
-  const { account, resource } = splitArn(caller, given);
+  const { account, resource } = splitArn(lookup, given);
   if (resource.startsWith('alias/')) return keyByAlias(records, account, caller, resource);
   return { key: keyById(records, account, lookup, resource.slice('key/'.length)) };
 }
@@ -57,7 +71,7 @@ export function findKeyById(
     return keyById(records, caller.principal.account, request, given);
   const seeded = findByFreeArn(records, caller, given);
   if (seeded) return seeded.key;
-  const { account, resource } = splitArn(caller, given);
+  const { account, resource } = splitArn(request, given);
   const key = keyById(records, account, request, resource.slice('key/'.length));
   if (account === caller.principal.account || rules.scope === 'any key') return key;
   request.resource ??= key.arn;
@@ -109,16 +123,25 @@ function findByFreeArn(
   return alias === undefined ? { key } : { key, alias };
 }
 
-function splitArn(caller: KmsCaller, given: string): { account: string; resource: string } {
-  const arn = parseArn(given);
-  const isOurs =
-    arn?.partition === getAwsPartition() && arn.service === 'kms' && isAccount(arn.account);
-  if (!isOurs || !/^(key|alias)\//.test(arn.resource)) throw invalidKeyId(given);
-  if (arn.region !== caller.region) {
-    const reason = `the ARN names another region, but the request was sent to ${caller.region}`;
-    throw new ExplainedError('NotFoundException', reason, `Invalid arn ${arn.region}`);
+/** AWS first splits an ARN without looking at its parts, so `parseArn` would refuse too early. */
+const ARN_PARTS = /^arn:([^:]+):([^:]+):([^:]+):([^:]+):(.+)$/;
+
+function splitArn(lookup: LookupContext, given: string): { account: string; resource: string } {
+  if (!given.startsWith('arn:')) throw invalidKeyId(given);
+  const [, partition, service, region, account = '', resource = ''] = ARN_PARTS.exec(given) ?? [];
+  if (region === undefined) {
+    throw new ExplainedError('NotFoundException', ARN_FORMAT, `Invalid arn ${given}`);
   }
-  return { account: arn.account, resource: arn.resource };
+  const isOurs = partition === getAwsPartition() && service === 'kms';
+  if (!isOurs || !/^(key|alias)\//.test(resource)) throw invalidKeyId(given);
+  if (region !== lookup.caller.region) {
+    const reason = `the ARN names another region, but the request was sent to ${lookup.caller.region}`;
+    throw new ExplainedError('NotFoundException', reason, `Invalid arn ${region}`);
+  }
+  if (!isAccount(account)) {
+    throw undisclosed(lookup, "The account in the key's ARN does not have twelve digits.");
+  }
+  return { account, resource };
 }
 
 function keyById(
@@ -136,7 +159,7 @@ function keyById(
   if (key) return key;
   const message = `Key '${keyArn(region, account, id)}' does not exist`;
   if (account !== principal.account) throw undisclosed(lookup, `${message}.`);
-  throw new KeyspanError('NotFoundException', message);
+  throw new MissingKeyError(id, message);
 }
 
 function keyByAlias(
@@ -152,6 +175,7 @@ function keyByAlias(
 }
 
 const KEY_ID_FORMATS = "write a key's id or ARN, or an alias with its prefix: alias/NAME";
+const ARN_FORMAT = "a key's ARN has the format arn:PARTITION:kms:REGION:ACCOUNT:key/ID";
 const invalidKeyId = (given: string): KeyspanError =>
   new ExplainedError('NotFoundException', KEY_ID_FORMATS, `Invalid keyId '${given}'`);
 const aliasNotSupported = (action: string): KeyspanError =>

@@ -16,12 +16,13 @@ export class GrantTokens {
   /** @param path the grant's path in the store */
   issue(path: string): string {
     const content = Buffer.concat([Buffer.of(VERSION), Buffer.from(path, 'utf8')]);
-    return this.#tokens.issue(content).toString('base64');
+    return this.#tokens.issue(content).toString('base64url');
   }
 
   /** The path of the grant, which may have been deleted. Undefined for an unknown token. */
   find(token: string): string | undefined {
-    const content = this.#tokens.read(Buffer.from(token, 'base64'));
+    // this also decodes the standard alphabet, which older tokens use
+    const content = this.#tokens.read(Buffer.from(token, 'base64url'));
     return content?.[0] === VERSION ? content.toString('utf8', 1) : undefined;
   }
 
@@ -32,6 +33,6 @@ export class GrantTokens {
   read(token: string): string {
     const path = this.find(token);
     if (path !== undefined) return path;
-    throw new KeyspanError('InvalidGrantTokenException');
+    throw new KeyspanError('InvalidGrantTokenException', undefined, { awsMessage: '' });
   }
 }

@@ -31,7 +31,7 @@ describe('CreateGrant', () => {
     const { KeyId, Arn } = await at.createKey();
     const { GrantId, GrantToken } = await at.call('CreateGrant', { KeyId, ...base });
     expect(GrantId).toMatch(/^[0-9a-f]{64}$/);
-    expect(GrantToken).toMatch(/^[A-Za-z0-9+/=]{100,}$/);
+    expect(GrantToken).toMatch(/^[\w-]{100,}$/);
     const { CiphertextBlob } = await at.call('Encrypt', { KeyId, Plaintext: Plaintext() }, ALICE);
     await at.call('Decrypt', { CiphertextBlob }, ALICE);
     expect(await at.refused('Encrypt', { KeyId, Plaintext: Plaintext() }, BOB)).toMatch(
@@ -266,7 +266,7 @@ describe('RevokeGrant', () => {
     expect(await at.refused('Encrypt', encrypt, ALICE)).toMatch(/^AccessDeniedException/);
     const gone = `NotFoundException: Grant ID ${GrantId} not found`;
     expect(await at.refused('RevokeGrant', { KeyId, GrantId })).toBe(gone);
-    expect(await at.refused('RetireGrant', { KeyId: Arn, GrantId })).toBe(gone);
+    expect(await at.refused('RetireGrant', { KeyId: Arn, GrantId })).toMatch(/^AccessDeniedException/);
     expect(await at.refused('RetireGrant', { GrantToken })).toBe(gone);
   });
 
@@ -295,7 +295,7 @@ describe('RevokeGrant', () => {
     const { GrantId } = await at.call('CreateGrant', { KeyId, ...base });
     expect(await at.refused('RevokeGrant', { KeyId: other, GrantId })).toMatch(/^NotFound/);
     expect(await at.refused('RevokeGrant', { KeyId: other, GrantId: `../${GrantId}` })).toMatch(
-      /^NotFound/,
+      /^InvalidGrantIdException/,
     );
   });
 });
@@ -311,12 +311,13 @@ describe('RetireGrant', () => {
     expect(await at.refused('RetireGrant', { ...which, DryRun: true }, CAROL)).toMatch(/^DryRun/);
     expect(await at.call('RetireGrant', which, CAROL)).toEqual({});
     expect((await at.call('ListGrants', { KeyId })).Grants).toEqual([]);
-    expect(await at.refused('RetireGrant', which, CAROL)).toMatch(/^NotFoundException/);
+    const errorCode = by === 'its token' ? 'NotFoundException' : 'AccessDeniedException';
+    expect(await at.refused('RetireGrant', which, CAROL)).toMatch(new RegExp(`^${errorCode}`));
     const lines = await at.auditLines();
     expect(lines.filter(({ eventName }) => eventName === 'RetireGrant')).toMatchObject([
       { resources: [{ ARN: Arn }], errorCode: 'DryRunOperationException' },
       { resources: [{ ARN: Arn }] },
-      { errorCode: 'NotFoundException' },
+      { errorCode },
     ]);
   });
 
@@ -332,7 +333,7 @@ describe('RetireGrant', () => {
       { GrantToken: 'a' },
       'InvalidGrantTokenException: the grant token did not come from CreateGrant',
     ],
-    [{ KeyId: 'k', GrantId: 'g' }, "NotFoundException: Invalid keyId 'k'"],
+    [{ KeyId: 'k', GrantId: 'g' }, "NotFoundException: RetireGrant needs the key's ARN, which DescribeKey returns for 'k'."],
   ])('refuses %j', async (params, refusal) => {
     await using at = await KmsFixture.open();
     expect(await at.refused('RetireGrant', params)).toBe(refusal);

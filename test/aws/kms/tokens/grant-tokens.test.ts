@@ -10,12 +10,18 @@ const tokens = new GrantTokens(sealer(1));
 
 test('a token identifies its grant, and is different each time', () => {
   const token = tokens.issue(path);
-  expect(token).toMatch(/^[A-Za-z0-9+/]+=*$/);
+  expect(token).toMatch(/^[\w-]+$/);
   expect(tokens.issue(path)).not.toBe(token);
   expect(tokens.read(token)).toBe(path);
   expect(tokens.read(tokens.issue(path))).toBe(path);
   expect(new GrantTokens(sealer(1)).read(token)).toBe(path);
   expect(Buffer.from(token, 'base64').toString('latin1')).not.toContain('grant');
+});
+
+test('a token in the standard alphabet of base64, as 0.17.0 issued it, still works', () => {
+  const older = Array.from({ length: 20 }, () => Buffer.from(tokens.issue(path), 'base64url').toString('base64'));
+  expect(older.join('')).toMatch(/[+/]/);
+  expect(new Set(older.map((token) => tokens.read(token)))).toEqual(new Set([path]));
 });
 
 describe('an invalid token is refused', () => {
