@@ -197,7 +197,7 @@ const EXPECTED_FAILURES: Readonly<Record<string, RegExp>> = {
   'create-custom-key-store 3': PATTERN,
   'update-custom-key-store 4': PATTERN,
   // KMS assigns grant ids, so the examples' ids do not exist
-  'retire-grant 1': /\((?:NotFoundException|InvalidGrantIdException)\)/,
+  'retire-grant 1': /\(AccessDeniedException\)/,
   'revoke-grant 1': /\((?:NotFoundException|InvalidGrantIdException)\)/,
 };
 

@@ -139,7 +139,7 @@ describe('a role session', () => {
     for (const [arn, isNamed] of [[inFolder, true] as const, [without, false] as const]) {
       const Policy = makePolicy(allow(ROOT.principal.arn), allow(arn));
       const { KeyId: byPolicy } = await at.createKey({ Policy });
-      const { KeyId: byGrant } = await at.createKey();
+      const { Arn: byGrant } = await at.createKey();
       const grant = { GranteePrincipal: arn, Operations: ['DescribeKey'], RetiringPrincipal: arn };
       const { GrantId } = await at.call('CreateGrant', { KeyId: byGrant, ...grant });
       for (const key of [byPolicy, byGrant]) {

@@ -314,8 +314,10 @@ function expectedMessage(cell: string, action: KmsAction, asked: Asked): string 
       return undisclosed(asked.caller, permission);
     case 'deny':
       return `${denied} with an explicit deny in an identity-based policy`;
-    case 'ret':
-      return `${denied} because no grant allows the ${permission} action`;
+    case 'ret': {
+      const lacking = asked.caller.principal.account === OWN ? 'identity-based policy' : 'grant';
+      return `${denied} because no ${lacking} allows the ${permission} action`;
+    }
     case 'gone':
       return notFoundMessage(action, asked);
     default:

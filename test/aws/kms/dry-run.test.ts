@@ -66,7 +66,8 @@ describe.each(CASES)('%s', (action, buildRequest) => {
     const good = { KeyId, CiphertextBlob };
     const tooMany = { GrantTokens: Array.from({ length: 11 }, () => 't') };
     expect(await ask({ ...good, KeyId: ABSENT }, tooMany, ALICE)).toMatch(/^ValidationException/);
-    expect(await ask({ ...good, KeyId: ABSENT }, {}, ALICE)).toMatch(/^NotFoundException/);
+    const missing = action === 'Decrypt' ? /^IncorrectKeyException/ : /^NotFoundException/;
+    expect(await ask({ ...good, KeyId: ABSENT }, {}, ALICE)).toMatch(missing);
     expect(await ask(good, {}, ALICE)).toMatch(/^AccessDeniedException/);
     expect(await ask(good)).toMatch(/^DisabledException/);
     await at.call('EnableKey', { KeyId });

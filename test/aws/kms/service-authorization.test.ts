@@ -22,7 +22,7 @@ const caller = { ...ALICE, origin: { viaService: 's3.eu-central-1.amazonaws.com'
 
 /** Creates a key with all features, and requests that set every relevant parameter. */
 async function scene(at: KmsFixture) {
-  const { KeyId } = await at.createKey({ Tags });
+  const { KeyId, Arn } = await at.createKey({ Tags });
   await at.call('CreateAlias', { AliasName: alias, TargetKeyId: KeyId });
   const Plaintext = Buffer.from('x');
   const { CiphertextBlob } = await at.call('Encrypt', { ...use, Plaintext });
@@ -65,7 +65,7 @@ async function scene(at: KmsFixture) {
     PutKeyPolicy: [{ KeyId, Policy: makePolicy(), BypassPolicyLockoutSafetyCheck: true }],
     ReEncryptFrom: [reEncrypt],
     ReEncryptTo: [reEncrypt],
-    RetireGrant: [{ KeyId, GrantId }],
+    RetireGrant: [{ KeyId: Arn, GrantId }],
     RevokeGrant: [{ KeyId, GrantId }],
     ScheduleKeyDeletion: [{ KeyId, PendingWindowInDays: 7 }],
     TagResource: [{ KeyId, Tags }],

@@ -87,10 +87,7 @@ test('other keys get neither such an id nor such an ARN', async () => {
   const { KeyMetadata } = await kms.createKey();
   expect(KeyMetadata?.Arn).toContain(':123456789012:');
   await expect(kms.describeKey({ KeyId: 'other-key' })).rejects.toThrow('Invalid keyId');
-  for (const KeyId of [
-    `${PREFIX}:key/${KeyMetadata?.KeyId}`,
-    `${PREFIX}9:key/mrk-1`,
-  ]) {
+  for (const KeyId of [`${PREFIX}:key/${KeyMetadata?.KeyId}`, `${PREFIX}9:key/mrk-1`]) {
     await expect(kms.describeKey({ KeyId })).rejects.toThrow('is not authorized');
   }
   const Tags = [{ TagKey: '_custom_id_', TagValue: 'other-key' }];

@@ -214,9 +214,9 @@ describe("AWS's validation messages", () => {
     ],
     [
       'DescribeKey',
-      { KeyId: '' },
-      "Value '' at 'keyId' failed to satisfy constraint: " +
-        'Member must have length greater than or equal to 1',
+      { KeyId: 'é' },
+      "Value 'é' at 'keyId' failed to satisfy constraint: " +
+        'Member must satisfy regular expression pattern: ^\\p{ASCII}+$',
     ],
     [
       'CreateAlias',
@@ -274,9 +274,9 @@ describe("AWS's validation messages", () => {
     expect(refusal('CreateAlias', { AliasName: '' })).toBe(
       'ValidationException: 3 validation errors detected: ' +
         "Value '' at 'aliasName' failed to satisfy constraint: " +
-        'Member must have length greater than or equal to 1; ' +
-        "Value '' at 'aliasName' failed to satisfy constraint: " +
         'Member must satisfy regular expression pattern: ^[a-zA-Z0-9:/_-]+$; ' +
+        "Value '' at 'aliasName' failed to satisfy constraint: " +
+        'Member must have length greater than or equal to 1; ' +
         "Value null at 'targetKeyId' failed to satisfy constraint: Member must not be null",
     );
   });

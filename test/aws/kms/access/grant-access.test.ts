@@ -122,7 +122,7 @@ describe('a grant and policies', () => {
     ['DescribeKey', {}],
     ['Encrypt', { Plaintext: Buffer.of(1) }],
     ['GenerateDataKey', { KeySpec: 'AES_256' }],
-  ])('%s refuses an unknown token only if nothing else allows the caller', async (name, more) => {
+  ])('%s ignores an unknown token', async (name, more) => {
     await using at = await KmsFixture.open(undefined, undefined, { grantDelayMs: 60_000 });
     const action = name as 'Encrypt';
     const [{ KeyId }, other] = [await at.createKey(), await at.createKey()];
@@ -133,7 +133,7 @@ describe('a grant and policies', () => {
     await at.call(action, using('wrong', foreign));
     await at.call(action, using('wrong', own), ALICE);
     expect(await at.refused(action, using(foreign), ALICE)).toMatch(/^AccessDeniedException/);
-    expect(await at.refused(action, using(foreign, 'wrong'), ALICE)).toMatch(/^InvalidGrantToken/);
+    expect(await at.refused(action, using(foreign, 'wrong'), ALICE)).toMatch(/^AccessDenied/);
     at.time.simulated += 60_000;
     await at.call(action, using('wrong'), ALICE);
   });
@@ -335,10 +335,11 @@ describe('a grant can be retired by', () => {
       await at.call('RetireGrant', { GrantToken }, caller);
       return;
     }
+    const isUnrelated = caller === MALLORY && !('RetiringPrincipal' in given);
     const why =
       statement && 'Effect' in statement && statement.Effect === 'Deny'
         ? 'with an explicit deny in an identity-based policy'
-        : 'because no grant allows the kms:RetireGrant action';
+        : `because no ${isUnrelated ? 'grant' : 'identity-based policy'} allows the kms:RetireGrant action`;
     expect(await at.refused('RetireGrant', { GrantToken }, caller)).toBe(
       `AccessDeniedException: User: ${caller.principal.arn} is not authorized to perform: ` +
         `kms:RetireGrant on resource: arn:aws:kms:${REGION}:${ACCOUNT}:key/${KeyId} ${why}`,

@@ -78,7 +78,7 @@ describe('Encrypt and Decrypt', () => {
     [{ a: 'bc' }, { ab: 'c' }, false],
     [{ a: 'bc' }, { a: 'BC' }, false],
     [{ a: 'bc' }, { A: 'bc' }, false],
-    [{ a: 'bc' }, { a: 'bc', d: '' }, false],
+    [{ a: 'bc' }, { a: 'bc', d: 'e' }, false],
     [{ a: 'bc' }, undefined, false],
     [undefined, { a: 'bc' }, false],
     [JSON.parse('{"__proto__":"x"}') as object, {}, false],

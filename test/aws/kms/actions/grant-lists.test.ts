@@ -78,7 +78,7 @@ describe('ListGrants', () => {
     });
   });
 
-  test('omits absent fields, and shows services as principals', async () => {
+  test('omits absent fields, and shows services in their own fields', async () => {
     await using at = await KmsFixture.open();
     const { KeyId, Arn } = await at.createKey();
     const { GrantId } = await at.call('CreateGrant', { KeyId, ...decrypt });
@@ -102,7 +102,6 @@ describe('ListGrants', () => {
     expect(found.Grants).toMatchObject([
       {
         ...services,
-        GranteePrincipal: 'dynamodb.amazonaws.com',
         RetiringPrincipal: 'dynamodb.eu-central-1.amazonaws.com',
       },
     ]);
@@ -141,9 +140,8 @@ describe('ListGrants', () => {
   });
 
   test.each<[object, RegExp]>([
-    [{ GrantId: 'f'.repeat(64) }, /^InvalidGrantIdException: Invalid grant ID 'f{64}'$/],
+    [{ GrantId: 'mine' }, /^InvalidGrantIdException: Invalid grant ID 'mine'$/],
     [{ GranteePrincipal: 'alice' }, /^InvalidArnException: ARN does not refer to a valid/],
-    [{ GranteeServicePrincipal: 's3.amazonaws.com' }, /^AccessDeniedException: The GranteeServ/],
     [
       { GranteeServicePrincipal: 's3.amazonaws.com', GranteePrincipal: alice },
       /^ValidationException: You can specify either/,

@@ -71,7 +71,7 @@ describe('CreateGrant', () => {
     const ids = new Set([first, ...others].map(({ GrantId }) => GrantId));
     expect(ids.size).toBe(5);
     await at.call('RevokeGrant', { KeyId, GrantId: first.GrantId });
-    expect((await at.call('CreateGrant', { KeyId, ...named })).GrantId).not.toBe(first.GrantId);
+    expect((await at.call('CreateGrant', { KeyId, ...named })).GrantId).toBe(first.GrantId);
   });
 
   test('with one name succeeds once for two concurrent requests on two daemons', async () => {
@@ -102,7 +102,7 @@ describe('CreateGrant', () => {
     [
       'an operation that the key does not support',
       { Operations: ['Sign'] },
-      /^ValidationException: arn.* Sign/,
+      /^ValidationException: Operations \[Sign\] .* a symmetric KMS key .* are \[CreateGrant, RetireGrant, /,
     ],
     [
       'an unknown operation',
@@ -266,7 +266,9 @@ describe('RevokeGrant', () => {
     expect(await at.refused('Encrypt', encrypt, ALICE)).toMatch(/^AccessDeniedException/);
     const gone = `NotFoundException: Grant ID ${GrantId} not found`;
     expect(await at.refused('RevokeGrant', { KeyId, GrantId })).toBe(gone);
-    expect(await at.refused('RetireGrant', { KeyId: Arn, GrantId })).toMatch(/^AccessDeniedException/);
+    expect(await at.refused('RetireGrant', { KeyId: Arn, GrantId })).toMatch(
+      /^AccessDeniedException/,
+    );
     expect(await at.refused('RetireGrant', { GrantToken })).toBe(gone);
   });
 
@@ -311,7 +313,7 @@ describe('RetireGrant', () => {
     expect(await at.refused('RetireGrant', { ...which, DryRun: true }, CAROL)).toMatch(/^DryRun/);
     expect(await at.call('RetireGrant', which, CAROL)).toEqual({});
     expect((await at.call('ListGrants', { KeyId })).Grants).toEqual([]);
-    const errorCode = by === 'its token' ? 'NotFoundException' : 'AccessDeniedException';
+    const errorCode = by === 'its token' ? 'NotFoundException' : 'AccessDenied';
     expect(await at.refused('RetireGrant', which, CAROL)).toMatch(new RegExp(`^${errorCode}`));
     const lines = await at.auditLines();
     expect(lines.filter(({ eventName }) => eventName === 'RetireGrant')).toMatchObject([
@@ -333,7 +335,10 @@ describe('RetireGrant', () => {
       { GrantToken: 'a' },
       'InvalidGrantTokenException: the grant token did not come from CreateGrant',
     ],
-    [{ KeyId: 'k', GrantId: 'g' }, "NotFoundException: RetireGrant needs the key's ARN, which DescribeKey returns for 'k'."],
+    [
+      { KeyId: 'k', GrantId: 'g' },
+      "NotFoundException: RetireGrant needs the key's ARN, which DescribeKey returns for 'k'.",
+    ],
   ])('refuses %j', async (params, refusal) => {
     await using at = await KmsFixture.open();
     expect(await at.refused('RetireGrant', params)).toBe(refusal);

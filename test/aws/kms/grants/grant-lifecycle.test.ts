@@ -11,9 +11,14 @@ test.each(['RevokeGrant', 'RetireGrant'] as const)(
     const named = { KeyId, ...GRANT, Name: 'reader' };
     const { GrantId } = await at.call('CreateGrant', named);
     await at.call(action, { KeyId, GrantId });
-    expect(await at.call('ListGrants', { KeyId, GrantId })).toEqual({ Grants: [], Truncated: false });
+    expect(await at.call('ListGrants', { KeyId, GrantId })).toEqual({
+      Grants: [],
+      Truncated: false,
+    });
     expect(await at.call('CreateGrant', named)).toMatchObject({ GrantId });
-    expect(await at.call('CreateGrant', { ...named, KeyId: other.Arn })).not.toMatchObject({ GrantId });
+    expect(await at.call('CreateGrant', { ...named, KeyId: other.Arn })).not.toMatchObject({
+      GrantId,
+    });
   },
 );
 

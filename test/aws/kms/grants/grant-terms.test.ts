@@ -192,9 +192,9 @@ describe('a key can have grants', () => {
       } catch (error) {
         expect(error).toMatchObject({
           code: 'ValidationException',
-          message:
-            `${arn} key spec is ${spec} and key usage is ${usage}, which is not valid for ` +
-            `${operation} in a grant.`,
+          message: expect.stringMatching(
+            `^Operations \\[${operation}\\] are not .* usage ${usage}\\. Valid`,
+          ) as string,
         });
         return true;
       }

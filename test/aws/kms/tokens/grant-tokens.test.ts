@@ -19,7 +19,9 @@ test('a token identifies its grant, and is different each time', () => {
 });
 
 test('a token in the standard alphabet of base64, as 0.17.0 issued it, still works', () => {
-  const older = Array.from({ length: 20 }, () => Buffer.from(tokens.issue(path), 'base64url').toString('base64'));
+  const older = Array.from({ length: 20 }, () =>
+    Buffer.from(tokens.issue(path), 'base64url').toString('base64'),
+  );
   expect(older.join('')).toMatch(/[+/]/);
   expect(new Set(older.map((token) => tokens.read(token)))).toEqual(new Set([path]));
 });
