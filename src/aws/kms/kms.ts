@@ -38,7 +38,7 @@ import type {
   RelatedCall,
 } from './requests/request.js';
 import { repeatResult } from './actions/repeated-request.js';
-import { addAwsFields } from './requests/added-fields.js';
+import { addAwsFields } from './actions/added-fields.js';
 import { RequestQuotas } from './requests/request-quotas.js';
 import { Visibility } from './keys/visibility.js';
 import { KeySeeder, SEED } from './seeds/key-seeder.js';

@@ -134,8 +134,9 @@ function splitArn(lookup: LookupContext, given: string): { account: string; reso
   }
   const isOurs = partition === getAwsPartition() && service === 'kms';
   if (!isOurs || !/^(key|alias)\//.test(resource)) throw invalidKeyId(given);
-  if (region !== lookup.caller.region) {
-    const reason = `the ARN names another region, but the request was sent to ${lookup.caller.region}`;
+  const { caller } = lookup;
+  if (region !== caller.region) {
+    const reason = `the ARN names another region, but the request was sent to ${caller.region}`;
     throw new ExplainedError('NotFoundException', reason, `Invalid arn ${region}`);
   }
   if (!isAccount(account)) {

@@ -335,11 +335,12 @@ describe('a grant can be retired by', () => {
       await at.call('RetireGrant', { GrantToken }, caller);
       return;
     }
-    const isUnrelated = caller === MALLORY && !('RetiringPrincipal' in given);
+    const isUnrelated = caller.principal.account !== ACCOUNT && !('RetiringPrincipal' in given);
+    const lacking = isUnrelated ? 'grant' : 'identity-based policy';
     const why =
       statement && 'Effect' in statement && statement.Effect === 'Deny'
         ? 'with an explicit deny in an identity-based policy'
-        : `because no ${isUnrelated ? 'grant' : 'identity-based policy'} allows the kms:RetireGrant action`;
+        : `because no ${lacking} allows the kms:RetireGrant action`;
     expect(await at.refused('RetireGrant', { GrantToken }, caller)).toBe(
       `AccessDeniedException: User: ${caller.principal.arn} is not authorized to perform: ` +
         `kms:RetireGrant on resource: arn:aws:kms:${REGION}:${ACCOUNT}:key/${KeyId} ${why}`,

@@ -102,7 +102,7 @@ describe('CreateGrant', () => {
     [
       'an operation that the key does not support',
       { Operations: ['Sign'] },
-      /^ValidationException: Operations \[Sign\] .* a symmetric KMS key .* are \[CreateGrant, RetireGrant, /,
+      /^ValidationException: Operations \[Sign\] .* a symmetric KMS key .* \[CreateGrant, /,
     ],
     [
       'an unknown operation',

@@ -3,7 +3,7 @@
 import { tryOr } from '../../../core/fallback.js';
 import type { KmsAction } from '../../../protocol/aws/kms.js';
 import { findKey } from '../keys/key-lookup.js';
-import type { KmsContext, KmsRequest, KmsResponse } from './request.js';
+import type { KmsContext, KmsRequest, KmsResponse } from '../requests/request.js';
 
 type AddFields = (response: KmsResponse, request: KmsRequest, kms: KmsContext) => void;
 
