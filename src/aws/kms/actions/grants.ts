@@ -89,7 +89,7 @@ async function createGrant(
   const namesakes = findNamesakes(kms, key, terms);
   const known = namesakes.find((grant) => !isOrphaned(kms, grant));
   const principalIds = bindPrincipals(kms.identities, names);
-  const id = chooseGrantId(kms, key, terms, principalIds);
+  const id = chooseGrantId(kms.records.grants, key, terms, principalIds);
   const path = KEYSPACE.kmsGrant(key.account, key.region, key.id, id);
   const counted = grantQuota(kms, key, path);
   if (!known) requireQuota(counted);

@@ -5,14 +5,13 @@ import { KEYSPACE } from '../../../store/keyspace.js';
 import type { PrincipalIds } from '../../../auth/policies/principal-ids.js';
 import { digestGrantTerms, type GrantTerms } from '../records/grant-records.js';
 import type { StoredKey } from '../records/records.js';
-import type { KmsContext } from '../requests/request.js';
 
 /**
  * As on AWS, a named grant's id follows from its terms, so a revoked grant that is created again
  * has its old id. That id is still taken while a delayed revocation keeps the old record.
  */
 export function chooseGrantId(
-  { records }: Pick<KmsContext, 'records'>,
+  grants: { at(path: string): unknown },
   key: StoredKey,
   terms: GrantTerms,
   principalIds: PrincipalIds | undefined,
@@ -21,7 +20,7 @@ export function chooseGrantId(
   if (digest === undefined) return newGrantId();
   const source = JSON.stringify(['keyspan named-grant v1', key.arn, digest, principalIds ?? []]);
   const id = createHash('sha256').update(source).digest('hex') as GrantId;
-  const isTaken = records.grants.at(KEYSPACE.kmsGrant(key.account, key.region, key.id, id));
+  const isTaken = grants.at(KEYSPACE.kmsGrant(key.account, key.region, key.id, id));
   return isTaken ? newGrantId() : id;
 }
 
