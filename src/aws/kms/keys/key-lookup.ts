@@ -132,8 +132,11 @@ function splitArn(lookup: LookupContext, given: string): { account: string; reso
   if (region === undefined) {
     throw new ExplainedError('NotFoundException', ARN_FORMAT, `Invalid arn ${given}`);
   }
-  const isOurs = partition === getAwsPartition() && service === 'kms';
-  if (!isOurs || !/^(key|alias)\//.test(resource)) throw invalidKeyId(given);
+  if (service !== 'kms' || !/^(key|alias)\//.test(resource)) throw invalidKeyId(given);
+  if (partition !== getAwsPartition()) {
+    const reason = `the ARN names another partition than ${getAwsPartition()}`;
+    throw new ExplainedError('NotFoundException', reason, `Invalid arn ${partition}`);
+  }
   const { caller } = lookup;
   if (region !== caller.region) {
     const reason = `the ARN names another region, but the request was sent to ${caller.region}`;
