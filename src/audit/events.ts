@@ -258,9 +258,9 @@ export class Events {
     return this.#eventIdPrefix + record.toString(16).padStart(12, '0');
   }
 
-  /** the time of the last record, in seconds since 1970, with the fraction that eventTime lacks */
+  /** the eventTime of the last record, in seconds since 1970 */
   get recordedAt(): number {
-    return Math.floor(this.#timeMs) / 1_000;
+    return Math.floor(this.#timeMs / 1_000);
   }
 
   /** Like `apiCallEvent`, but for requests from HSM users and PKCS #11 applications. */

@@ -20,7 +20,7 @@ const useRecord = object({
   v: oneOf(VERSION),
   action: text({ max: 64 }),
   requestId: text({ max: LIMITS.request_id_max_chars }),
-  /** the time of its audit record: simulated time in seconds since 1970 */
+  /** the eventTime of its audit record: simulated time in whole seconds since 1970 */
   at: number,
   /** the eventID of its audit record */
   eventId: text({ max: 64 }),

@@ -52,8 +52,7 @@ describe('GetKeyLastUsage', () => {
     expect(uses).toEqual(
       records.map(({ eventName, eventTime = '', eventID, requestID }) => ({
         Operation: eventName,
-        // eventTime lacks the fraction of the fixture's clock
-        Timestamp: (Date.parse(eventTime) + 123) / 1_000,
+        Timestamp: Date.parse(eventTime) / 1_000,
         CloudTrailEventId: eventID,
         KmsRequestId: requestID,
       })),
