@@ -150,7 +150,7 @@ function defineCreate(cluster: Command): void {
     )
     .option(
       '--subnet <id>',
-      'a subnet for the HSMs; repeatable; by default Keyspan invents two subnets',
+      'a subnet for the HSMs; repeatable; by default two of the built-in subnets',
       each,
     )
     .option(

@@ -2,6 +2,7 @@ import { isIPv4 } from 'node:net';
 import { KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { WEBSOCKET_PORT } from '../../protocol/keyspan/client-frames.js';
+import { BUILT_IN_SUBNETS } from '../../protocol/rules/built-in-subnets.js';
 import { named, nullable, object, oneOf, text, type Infer } from '../../protocol/schema.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { readAll } from '../../store/scan.js';
@@ -76,13 +77,17 @@ export class Subnets {
   async of(place: AccountRegion, ids: readonly string[]): Promise<Subnet[]> {
     const entries = await readAll(this.#store, KEYSPACE.subnets(place.account, place.region));
     const known = new Map(entries.map(({ value }) => [decode(value).id, decode(value)]));
-    const named = ids.flatMap((id) => known.get(id) ?? []);
+    const findVpc = (among: readonly string[]): string | undefined =>
+      among.flatMap((id) => known.get(id) ?? [])[0]?.vpcId;
+    const builtIn = placeBuiltIn(place, findVpc([...BUILT_IN_SUBNETS, ...ids]) ?? newVpcId());
+    const placed = new Map([...builtIn, ...known]);
+    const named = ids.flatMap((id) => placed.get(id) ?? []);
     requireCompatible(named);
     const zones = new Set(named.map(({ az }) => az));
     const vpcId = named[0]?.vpcId ?? newVpcId();
     const subnets: Subnet[] = [];
     for (const id of ids) {
-      const az = known.get(id)?.az ?? freeZone(place.region, zones);
+      const az = placed.get(id)?.az ?? freeZone(place.region, zones);
       zones.add(az);
       subnets.push(known.get(id) ?? (await this.#make(place, { id, vpcId, az })));
     }
@@ -147,6 +152,10 @@ export function requireCompatible(known: readonly Omit<Subnet, 'prefix'>[]): voi
     `${second.id} is the second subnet in ${second.az}, but only one per zone is allowed.`,
   );
 }
+
+/** The built-in subnets share a VPC, and have fixed zones, in whatever order they are used. */
+const placeBuiltIn = ({ region }: AccountRegion, vpcId: string) =>
+  BUILT_IN_SUBNETS.map((id, at) => [id, { id, vpcId, az: `${region}${ZONES[at]}` }] as const);
 
 async function wantedEni(
   block: Block,

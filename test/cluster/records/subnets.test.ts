@@ -40,6 +40,20 @@ describe('subnets', () => {
     expect(later?.az).not.toBe('us-west-2a');
   });
 
+  test.each(['a b ab', 'b a abc', 'ca bc ab', 'c b a cba'])(
+    'that are built in keep their zones and VPC when clusters use %s',
+    async (uses) => {
+      const subnets = subnetsOn();
+      const made = [];
+      for (const letters of uses.split(' ')) {
+        const ids = letters.split('').map((letter) => `subnet-0000000000000000${letter}`);
+        made.push(...(await subnets.of(HERE, ids)));
+      }
+      expect(made.map(({ az }) => az.at(-1)).join('')).toBe(uses.replaceAll(' ', ''));
+      expect(new Set(made.map(({ vpcId }) => vpcId)).size).toBe(1);
+    },
+  );
+
   test('are found beyond the first page of the store', async () => {
     const store = new MemoryStore();
     const [made] = await subnetsOn(store).of(HERE, [A]);
