@@ -27,7 +27,8 @@ const SERVICES: Readonly<Record<string, Service>> = {
 
 /**
  * `--per-service` always sets this variable, so other variables with the same value are Keyspan's
- * too, even if they name an installation that has stopped.
+ * too, even if they name an installation that has stopped. Keyspan never sets it together with
+ * AWS_ENDPOINT_URL, so a value that the two share is the user's.
  */
 const MARKER = 'AWS_ENDPOINT_URL_CLOUDHSM_V2';
 
@@ -65,7 +66,8 @@ export function routeServices(
   environment: NodeJS.ProcessEnv,
 ): { readonly variables: Variables; readonly unset: readonly string[] } {
   const url = variables[GLOBAL] ?? '';
-  const own = [url, environment[MARKER]].map(withoutScheme);
+  const marked = environment[MARKER] === environment[GLOBAL] ? undefined : environment[MARKER];
+  const own = [url, marked].map(withoutScheme);
   const isOwn = (name: string): boolean =>
     Boolean(environment[name]) && own.includes(withoutScheme(environment[name]));
   const isElsewhere = ([name, { variable, isShared, isReadOnly }]: [string, Service]): boolean =>

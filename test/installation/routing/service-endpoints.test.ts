@@ -41,6 +41,11 @@ test.each<[Environment, RoutingOptions, string]>([
     { ...PER_SERVICE, except: ['s3', 'sts'] },
     'keyspan other other other',
   ],
+  [
+    { AWS_ENDPOINT_URL: OTHER, AWS_ENDPOINT_URL_CLOUDHSM_V2: OTHER, AWS_ENDPOINT_URL_S3: OTHER },
+    PER_SERVICE,
+    'keyspan keyspan other other',
+  ],
   [{ AWS_ENDPOINT_URL_KMS: OTHER }, PER_SERVICE, 'keyspan keyspan keyspan aws'],
   [{ AWS_ENDPOINT_URL_S3: OTHER }, PER_SERVICE, 'keyspan keyspan other aws'],
   [{ AWS_ENDPOINT_URL_S3: OTHER }, {}, 'keyspan keyspan other keyspan'],
