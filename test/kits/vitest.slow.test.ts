@@ -304,6 +304,20 @@ test("a project gets the root's options beside its own", MANY_STEPS, async () =>
   expect([code, output]).toEqual([0, expect.stringContaining('arn:aws:kms:eu-west-1:')]);
 });
 
+test.each(['forks', 'threads'])("with tls, a test's own clients work in %s", async (pool) => {
+  const files = {
+    'vitest.config.mjs': configure('plugins: [keyspan({ hsms: 1, tls: true })]'),
+    'tls.spec.mjs': `import { KMS } from '@aws-sdk/client-kms';
+      import { expect, test } from 'vitest';
+      test('connects', async () => {
+        expect(process.env.AWS_ENDPOINT_URL).toMatch(/^https:/);
+        await new KMS().listKeys({});
+      });`,
+  };
+  const { code, output } = await runFiles(files, 'tls.spec', `--pool=${pool}`);
+  expect(code, output).toBe(0);
+});
+
 const WAITING = {
   'vitest.config.mjs': configure('plugins: [keyspan({ hsms: 1 })]'),
   'waiting/slow.spec.mjs': `import { existsSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import type { Variables } from './handover.js';
 
 /** @returns a function that restores those variables of this worker that it has changed */
@@ -11,4 +13,12 @@ export function setVariables({ env, unset }: Variables): () => void {
       else process.env[name] = value;
     }
   };
+}
+
+/** Node.js reads NODE_EXTRA_CA_CERTS only when it starts, and a worker is already running. */
+export function trustExtraCas({ env }: Variables): void {
+  const path = env['NODE_EXTRA_CA_CERTS'];
+  if (path === undefined) return;
+  const extra = readFileSync(path, 'utf8').split(/(?=-----BEGIN CERTIFICATE-----)/);
+  setDefaultCACertificates([...getCACertificates(), ...extra]);
 }

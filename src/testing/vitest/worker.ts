@@ -16,7 +16,7 @@ import type { FailedStart, Handover } from './handover.js';
 import { HookPhases, type SuiteHooks } from './hook-phases.js';
 import { isConcurrent } from './tasks.js';
 import { TestFile, type HookContext } from './test-file.js';
-import { setVariables } from './variables.js';
+import { setVariables, trustExtraCas } from './variables.js';
 import { findOriginalHome } from '../../home/find-home.js';
 
 export { HANDOVER } from './handover.js';
@@ -43,6 +43,7 @@ export function prepareWorker(given: Handover | FailedStart): void {
   if ('failure' in given) throw new KeyspanError('KeyspanConfig', given.failure);
   handover = given;
   setVariables(given);
+  trustExtraCas(given);
   // AWS's SDKs put this into their user agent. A process is known by its connections
   if (!isMainThread) process.env['AWS_SDK_UA_APP_ID'] ??= formatWorkerTag(describeRunner());
 }
