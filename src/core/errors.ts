@@ -32,7 +32,7 @@ export const ERRORS = {
   CloudHsmInvalidRequestException:
     "the request is invalid or unsupported, or the resource's current state does not allow it",
   CloudHsmResourceLimitExceededException: 'a quota has been reached',
-  CloudHsmResourceNotFoundException: 'unknown cluster, HSM or backup',
+  CloudHsmResourceNotFoundException: 'unknown cluster, HSM, backup or subnet',
   CloudHsmServiceException: 'the service failed',
   CloudHsmTagException: 'a tag is invalid',
   ...EC2_ERRORS,

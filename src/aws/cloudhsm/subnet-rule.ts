@@ -1,6 +1,7 @@
 // The rule `cluster-subnet`.
 import { applyRule, isEnforced, noteBreach, type RuledRequest } from '../../auth/enforcement.js';
 import { unknownSubnet } from '../../cluster/control-plane/refusals.js';
+import { KeyspanError } from '../../core/errors.js';
 import { BUILT_IN_SUBNETS } from '../../protocol/rules/built-in-subnets.js';
 import type { AwsCaller } from '../endpoint/service.js';
 import { ownClusters } from './clusters.js';
@@ -32,5 +33,11 @@ export function applySubnetRule(
   if (!isEnforced(parts.identities, BREACH.rule)) {
     return noteBreach(request.call, { ...BREACH, outcome: 'uncertain' });
   }
-  applyRule(parts.identities, request, BREACH, () => unknownSubnet(missing));
+  applyRule(parts.identities, request, BREACH, () => refuseSubnet(missing));
+}
+
+function refuseSubnet(id: string): KeyspanError {
+  const { code, message: awsMessage } = unknownSubnet(id);
+  const advice = `Create it with EC2, or use the built-in subnets: ${BUILT_IN_SUBNETS.join(', ')}.`;
+  return new KeyspanError(code, `${awsMessage}. ${advice}`, { awsMessage });
 }

@@ -36,6 +36,12 @@ test('--enforce refuses a made-up subnet, also at the second attempt', async () 
   expect(await readRecord(strict)).toMatchObject({ findings: [{ rule: 'cluster-subnet' }] });
 });
 
+test('a command names the built-in subnets when it is refused', async () => {
+  const script = 'keyspan cluster create --subnet subnet-12ab34cd';
+  const { stderr } = await runScript('run --enforce', {}, script);
+  expect(stderr).toContain('use the built-in subnets: subnet-0000000000000000a');
+});
+
 test("--enforce accepts an existing cluster's subnet, and Keyspan's own commands", async () => {
   const script = `set -e
     subnet=$(curl -sf "$AWS_ENDPOINT_URL" -H 'X-Amz-Target: BaldrApiService.DescribeClusters' \

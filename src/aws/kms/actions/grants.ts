@@ -1,6 +1,7 @@
 import type { Call } from '../../../core/call.js';
 import { joinParts, type CommitPart } from '../../../core/commit.js';
 import { KeyspanError } from '../../../core/errors.js';
+import { withAwsMessage } from '../../../core/errors/explained-error.js';
 import type { GrantId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { lastPart } from '../../../core/arn.js';
@@ -236,7 +237,8 @@ function findRetirable(kms: KmsContext, request: KmsRequest<'RetireGrant'>): Sto
   request.resource = key.arn;
   const denied = { principal: request.caller.principal, action: 'kms:RetireGrant' };
   const reason = `The key has no grant ${GrantId}. It may have been revoked or retired.`;
-  throw new DeniedError('AccessDeniedException', formatUndisclosedDenial(denied), reason);
+  const error = new DeniedError('AccessDeniedException', reason, reason);
+  throw withAwsMessage(error, formatUndisclosedDenial(denied));
 }
 
 /**

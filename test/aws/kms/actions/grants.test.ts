@@ -266,9 +266,11 @@ describe('RevokeGrant', () => {
     expect(await at.refused('Encrypt', encrypt, ALICE)).toMatch(/^AccessDeniedException/);
     const gone = `NotFoundException: Grant ID ${GrantId} not found`;
     expect(await at.refused('RevokeGrant', { KeyId, GrantId })).toBe(gone);
-    expect(await at.refused('RetireGrant', { KeyId: Arn, GrantId })).toMatch(
-      /^AccessDeniedException/,
-    );
+    await expect(at.call('RetireGrant', { KeyId: Arn, GrantId })).rejects.toMatchObject({
+      code: 'AccessDeniedException',
+      message: expect.stringContaining(`The key has no grant ${GrantId}.`),
+      awsMessage: expect.stringContaining('the resource does not exist in this Region'),
+    });
     expect(await at.refused('RetireGrant', { GrantToken })).toBe(gone);
   });
 
