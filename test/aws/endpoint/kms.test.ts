@@ -118,9 +118,8 @@ describe("AWS's SDK", () => {
     expect(await refusal(client.send(new sdk.GetPublicKeyCommand({ KeyId })))).toEqual([
       'UnsupportedOperationException',
       400,
-      expect.stringMatching(
-        / key spec is SYMMETRIC_DEFAULT which is not valid for this operation\.$/,
-      ),
+      // the SDK's text for an error without a message
+      'UnknownError',
     ]);
     await client.send(new sdk.DisableKeyCommand({ KeyId }));
     expect(await refusal(client.send(new sdk.EncryptCommand({ KeyId, Plaintext })))).toEqual([

@@ -101,7 +101,7 @@ const USES = {
   GenerateMac: MAC,
   VerifyMac: extend(MAC, { Mac: cannedResult() }),
   Encapsulate: KEM,
-  Decapsulate: extend(KEM, { SharedSecretCiphertextBlob: cannedResult() }),
+  Decapsulate: extend(KEM, { SharedSecretCiphertextBlob: Buffer.alloc(1_088) }),
   DeriveSharedSecret: {
     kind: { KeySpec: 'ECC_NIST_P256', KeyUsage: 'KEY_AGREEMENT' },
     params: { KeyAgreementAlgorithm: 'ECDH', PublicKey: CANNED_PUBLIC_KEY },

@@ -208,10 +208,7 @@ describe('a key id', () => {
     [`arn:aws:kms:us-east-1:${ACCOUNT}:key/${ABSENT}`, 'NotFoundException: Invalid arn us-east-1'],
     [`arn:aws:kms:us-east-1:${ACCOUNT}:alias/x`, 'NotFoundException: Invalid arn us-east-1'],
     [`arn:aws:kms:${REGION}:${ACCOUNT}:key/x`, 'NotFoundException: Invalid keyId x'],
-    [
-      `arn:aws-cn:kms:${REGION}:${ACCOUNT}:key/${ABSENT}`,
-      `NotFoundException: Invalid keyId 'arn:aws-cn:kms:${REGION}:${ACCOUNT}:key/${ABSENT}'`,
-    ],
+    [`arn:aws-cn:kms:${REGION}:${ACCOUNT}:key/${ABSENT}`, 'NotFoundException: Invalid arn aws-cn'],
     [
       `arn:aws:s3:${REGION}:${ACCOUNT}:key/${ABSENT}`,
       `NotFoundException: Invalid keyId 'arn:aws:s3:${REGION}:${ACCOUNT}:key/${ABSENT}'`,
