@@ -86,6 +86,18 @@ test('the recipe for a shell reaches both', MANY_STEPS, async () => {
   expect(targets).toEqual(['AmazonSQS.ListQueues']);
 });
 
+test("with --region, a program finds what Keyspan's commands create", MANY_STEPS, async () => {
+  const { shell, run } = await prepare();
+  shell.write(
+    'find.sh',
+    `keyspan key create --alias made
+    python -c 'import boto3; print(boto3.client("kms").describe_key(KeyId="alias/made"))'`,
+  );
+  const recipe = loadRecipes(PAGE)(HEADING);
+  const script = recipe.replace('-- python orders.py', '--region eu-north-1 -- sh -e find.sh');
+  expect(await run(script)).toContain(`'Arn': '${KEY_PREFIX}`);
+});
+
 test('a kit reaches both, by its own options or by those of a check', MANY_STEPS, async () => {
   const { shell, run, targets } = await prepare();
   const checked = loadRecipes(PAGE)(HEADING).replace('keyspan run', 'keyspan check');
