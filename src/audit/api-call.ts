@@ -29,7 +29,7 @@ export interface CredentialAttributes {
 export interface ApiCaller {
   readonly principal: {
     readonly arn: string;
-    readonly type: 'Account' | 'User' | 'Role' | 'AssumedRole';
+    readonly type: 'Account' | 'User' | 'Role' | 'AssumedRole' | 'Service';
     readonly account: string;
     readonly names: readonly string[];
   };
@@ -117,7 +117,13 @@ export interface ApiCallEvent {
 }
 
 const VERSION = '1.11';
-const TYPES = { Account: 'Root', User: 'IAMUser', Role: 'Role', AssumedRole: 'AssumedRole' };
+const TYPES = {
+  Account: 'Root',
+  User: 'IAMUser',
+  Role: 'Role',
+  AssumedRole: 'AssumedRole',
+  Service: 'AWSService',
+};
 
 const cut = (text: string): string => text.slice(0, LIMITS.audit_text_max_chars);
 

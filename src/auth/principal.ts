@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto';
-import { localizeArn, lastPart, parseArn } from '../core/arn.js';
+import { localizeArn, lastPart, parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 
 declare const brand: unique symbol;
 /** The ARN of a caller that `parsePrincipal` accepted. */
 export type PrincipalArn = string & { readonly [brand]: 'PrincipalArn' };
 
-/** The caller: an account root, a user, a role, or a session of a role. */
+/** The caller: an account root, a user, a role, a session of a role, or one of AWS's services. */
 export interface Principal {
   readonly arn: PrincipalArn;
-  readonly type: 'Account' | 'User' | 'Role' | 'AssumedRole';
+  readonly type: 'Account' | 'User' | 'Role' | 'AssumedRole' | 'Service';
   readonly partition: string;
   /** twelve digits */
   readonly account: string;
@@ -86,6 +86,25 @@ export function parsePrincipal(arn: string): Principal {
     'A principal must be the ARN of an account root, a user, a role or a role session.';
   throw new KeyspanError('ValidationException', message);
 }
+
+export const isServiceName = (name: string): boolean =>
+  /^(?:[a-z0-9-]+\.)+amazonaws\.com(?:\.cn)?$/.test(name);
+
+/**
+ * Only the operator's questions have such a caller. `readPrincipal` never returns one, so no
+ * request can claim to be one. It belongs to no account, and its name stands in for its ARN.
+ * @param account the account of the resource for which it calls
+ */
+export const servicePrincipal = (name: string, account: string): Principal => ({
+  ...parsePrincipal(rootArn(account)),
+  type: 'Service',
+  arn: name as PrincipalArn,
+  names: [name],
+  root: name,
+});
+
+/** Nobody can change the policies of a service-linked role. */
+export const isServiceLinked = (arn: string): boolean => arn.includes(':role/aws-service-role/');
 
 const FEDERATED_USER = /^arn:[a-z-]+:sts::\d{12}:federated-user\/[\w+=,.@-]{2,32}$/;
 

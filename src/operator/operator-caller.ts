@@ -2,7 +2,7 @@ import { KeyspanError } from '../core/errors.js';
 import type { AccessKeys } from '../auth/callers/credentials.js';
 import type { Sessions } from '../auth/callers/sessions.js';
 import type { Directory } from '../auth/directory/directory.js';
-import { actingAs, readPrincipal, type Principal } from '../auth/principal.js';
+import { actingAs, isServiceName, readPrincipal, type Principal } from '../auth/principal.js';
 import { inlineSh } from '../core/text/shell-words.js';
 import type { OperatorAccessKey } from '../protocol/aws/policy-explanation.js';
 import type { VpcEndpoint } from '../auth/request-origin.js';
@@ -44,6 +44,9 @@ export function requirePrincipal(
 }
 
 function describeUnknown(directory: Directory, account: string, given: string): string {
+  if (isServiceName(given)) {
+    return `${given} is a service, which only "keyspan policy explain" can stand in for.`;
+  }
   const [, kind = 'user', name = given] = /^(user|role)\/(.+)$/.exec(given) ?? [];
   if (given.startsWith('arn:') || !/^[\w+=,.@-]+$/.test(name)) {
     return `There is no user or role ${given}.`;

@@ -93,6 +93,13 @@ function readNull(values: readonly string[]): Pick<Condition, 'tests' | 'isReada
  */
 export const markAsDefault = (key: string): string => `default of ${key}`;
 
+/** Decides the conditions of a request whose values are not all known. */
+export type Assumption = (
+  condition: Condition,
+  context: ConditionContext,
+  effect: 'Allow' | 'Deny',
+) => boolean;
+
 /**
  * Whether the condition holds for a request. Pure.
  * @param effect that of its statement. A value that cannot be compared fails closed: it holds in a
@@ -100,9 +107,10 @@ export const markAsDefault = (key: string): string => `default of ${key}`;
  */
 export function holds(
   condition: Condition,
-  context: ConditionContext,
+  context: ConditionContext & { readonly assume?: Assumption | undefined },
   effect: 'Allow' | 'Deny',
 ): boolean {
+  if (context.assume) return context.assume(condition, context, effect);
   const given = context.get(condition.key);
   const { tests, localizedTests = [], negated, isComparable, quantifier } = condition;
   // a key without values is absent

@@ -142,6 +142,11 @@ export function decide(
 ): Decision {
   const denying = findings.denying();
   if (denying) return { allowed: false, kind: 'explicit-deny', policy: denying };
+  // a service has no policies of its own, and needs none
+  if (principal.type === 'Service') {
+    const isNamed = !policies.resource || findings.naming() !== 'none';
+    return isNamed ? ALLOWED : denyImplicitly('resource-based policy');
+  }
   if (policies.resource) {
     const naming = findings.naming();
     const isOwn = policies.resource.account === principal.account;

@@ -339,10 +339,12 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
   const arns = new Set<string>();
   const roots = new Set<string>();
   let canonicalIds: Set<string> | undefined;
+  let services: Set<string> | undefined;
   for (const [type, value] of byType) {
     const named = strings(value, 'Principal');
     if (type === 'CanonicalUser') canonicalIds = new Set(named);
-    // services and identity providers are valid, but match nobody here
+    if (type === 'Service') services = new Set(named);
+    // identity providers are valid, but match nobody here
     if (type !== 'AWS' && !OTHER_PRINCIPALS.includes(type)) {
       throw new StatementError('has an unknown type of principal', type, INVALID_PRINCIPALS);
     }
@@ -354,7 +356,8 @@ function readPrincipals(statement: Json, kind: PolicyKind): PrincipalMatch | und
     }
   }
   const pathless = new Set([...arns].map(withoutPath));
-  return { texts, everyone: texts.includes('*'), arns, pathless, roots, canonicalIds, negated };
+  const everyone = texts.includes('*');
+  return { texts, everyone, arns, pathless, roots, services, canonicalIds, negated };
 }
 
 /** @returns false for an invalid principal */

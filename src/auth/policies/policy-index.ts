@@ -51,7 +51,8 @@ const NONE: readonly Statement[] = [];
 function listPrincipalArns({ principals }: Statement): readonly string[] | undefined {
   if (!principals || principals.negated || principals.everyone) return undefined;
   if (principals.canonicalIds) return undefined;
-  return [...new Set([...principals.arns, ...principals.pathless, ...principals.roots])];
+  const { arns, pathless, roots, services = [] } = principals;
+  return [...new Set([...arns, ...pathless, ...roots, ...services])];
 }
 
 /** The statements that can apply to an action, by effect. */

@@ -64,6 +64,16 @@ const KEYS: ReadonlyMap<string, (caller: RequestAttributes) => Value> = new Map(
   ['aws:viaawsservice', ({ origin }) => String(origin?.viaService !== undefined)],
 ]);
 
+/** A service belongs to no account. The account of its principal is that of its source. */
+const SERVICE_KEYS = new Map<string, (caller: RequestAttributes) => Value>([
+  ['aws:principalisawsservice', () => 'true'],
+  ['aws:principalservicename', ({ principal }) => principal.arn],
+  ['aws:principalservicenameslist', ({ principal }) => principal.names],
+  ['aws:sourceaccount', ({ principal }) => principal.account],
+  ['aws:sourceorgid', (caller) => findOrganization(caller, caller.principal.account)?.id],
+  ['aws:sourceorgpaths', (caller) => findOrganization(caller, caller.principal.account)?.path],
+]);
+
 const PRINCIPAL_TAG = 'aws:principaltag/';
 
 /** The global condition values of a request, computed on demand. */
@@ -79,6 +89,10 @@ export class RequestContext implements ConditionContext {
   }
 
   get(key: string): readonly string[] | undefined {
+    if (this.#caller.principal.type === 'Service') {
+      const isOwn = SERVICE_KEYS.has(key) || key.startsWith('aws:principal');
+      if (isOwn) return listed(SERVICE_KEYS.get(key)?.(this.#caller));
+    }
     if (key.startsWith(PRINCIPAL_TAG)) {
       return tagValues(this.#caller.identity.tags, key.slice(PRINCIPAL_TAG.length));
     }

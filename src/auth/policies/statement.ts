@@ -42,6 +42,7 @@ export interface PrincipalMatch {
   readonly pathless: ReadonlySet<string>;
   /** accounts, by the ARN of their root */
   readonly roots: ReadonlySet<string>;
+  readonly services?: ReadonlySet<string> | undefined;
   /** accounts, by their canonical user id in S3 */
   readonly canonicalIds?: ReadonlySet<string> | undefined;
   /** true for NotPrincipal */
@@ -73,6 +74,11 @@ export function matchLevel(statement: Statement, subject: PolicySubject): Princi
   const { principals } = statement;
   if (!principals) return 'direct';
   const { principal } = subject;
+  if (principal.type === 'Service') {
+    const isNamed =
+      principals.everyone || principal.names.some((name) => principals.services?.has(name));
+    return isNamed === principals.negated ? 'none' : 'direct';
+  }
   if (principals.negated) return isExcepted(principals, subject) ? 'none' : 'named';
   if (principal.type === 'Account' && namesAccount(principals, principal)) return 'direct';
   if (principals.arns.has(principal.arn)) return principal.type === 'Role' ? 'named' : 'direct';

@@ -155,7 +155,9 @@ export function readOrigin(
     return values?.length === 1 ? values[0] : undefined;
   };
   const [viaService, sourceArn] = [claimed('viaService'), claimed('sourceArn')];
-  const origin = { ...direct, viaService, sourceArn };
+  // a service always calls KMS over TLS
+  const isOverTls = direct.isSecure || viaService !== undefined;
+  const origin = { ...direct, isSecure: isOverTls, viaService, sourceArn };
   const vpc = claimed('sourceVpc');
   if (vpc !== undefined) return { ...origin, vpcEndpoint: { vpc } };
   return viaService === undefined ? origin : { ...origin, vpcEndpoint: undefined };

@@ -260,6 +260,11 @@ export class Kms implements AsyncDisposable {
     return await explainAccess(this.#parts, question, caller);
   }
 
+  /** What the decisions about a service's use of a key need. */
+  get context(): KmsContext {
+    return this.#parts;
+  }
+
   /** The custom key stores of all accounts and regions. */
   listKeyStores(): readonly StoredKeyStore[] {
     return this.#parts.records.keyStores();

@@ -7,7 +7,8 @@ import { LIMITS } from '../../core/limits.js';
 import { missingAction } from '../codecs/missing-action.js';
 import { getPlan, parseStructure } from '../codecs/parser.js';
 import type { Fields, ParamsOf } from '../../protocol/aws/shapes.js';
-import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
+import type { UseAnswer } from '../../protocol/aws/use-answer.js';
+import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
 import {
   authorize,
   type AccessParts,
@@ -28,7 +29,17 @@ export interface LogParts extends AccessParts {
   /** the HSMs that the clusters of an account and region have, or once had */
   readonly listHsms: (scope: AccountRegion) => Promise<readonly ClusterHsm[]>;
   /** finds a KMS key by its ARN, or by that of an alias */
-  readonly describeKey: (arn: string) => KeyDetails | undefined;
+  readonly examineKey: (
+    arn: string,
+    request: { caller: AwsCaller; call: Call; groupArn: string },
+  ) => ExaminedKey | undefined;
+}
+
+/** A key, with the decisions on the calls that Logs makes with it for one group. */
+export interface ExaminedKey extends Pick<UseAnswer, 'answer' | 'calls'> {
+  readonly spec: string;
+  readonly state: string;
+  readonly callerNeeds: readonly ObservedAuthorization[];
 }
 
 /** Lists the permissions that a request needs, which may depend on a group's tags. */

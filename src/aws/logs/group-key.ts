@@ -1,15 +1,16 @@
 // The rules about a log group's KMS key, which CloudWatch Logs must be able to use.
 import { applyRule } from '../../auth/enforcement.js';
+import { DeniedError, explainDenial } from '../../auth/policies/denials/denial-advice.js';
+import { requireDependent } from '../../auth/rules/dependent-permissions.js';
 import { parseArn } from '../../core/arn.js';
 import type { Call } from '../../core/call.js';
 import { ExplainedError } from '../../core/errors/explained-error.js';
-import type { KeyDetails } from '../../protocol/keyspan/key-actions.js';
 import type { AwsCaller } from '../endpoint/service.js';
-import type { LogParts } from './action.js';
-import { getLogsPrincipal, isAllowedToLogs, type KeyUse } from './key-policy.js';
+import type { ExaminedKey, LogParts } from './action.js';
 import { formatGroupArn } from './log-groups.js';
 
 export interface GroupChange {
+  readonly action: string;
   readonly parts: LogParts;
   readonly caller: AwsCaller;
   readonly call: Call;
@@ -23,26 +24,22 @@ interface KeyProblem {
   readonly advice?: string;
 }
 
-/** AWS's guide asks for these actions and DescribeKey, but does not say which ones Logs tries. */
-const CRYPTOGRAPHY = [
-  'kms:Encrypt',
-  'kms:Decrypt',
-  'kms:ReEncryptFrom',
-  'kms:ReEncryptTo',
-  'kms:GenerateDataKey',
-];
-
 /**
  * Checks the key that a request gives to a group. A problem is only recorded, unless its rule is
  * enforced.
  * @throws InvalidParameterException, AccessDeniedException
  */
-export function checkKey({ parts, caller, call }: GroupChange, group: string, arn: string): void {
+export function checkKey(change: GroupChange, group: string, arn: string): void {
+  const { parts, caller, call } = change;
   const groupArn = formatGroupArn(caller, group);
-  const key = parts.describeKey(arn);
-  const problem =
-    findPlaceProblem(arn, key, caller) ??
-    (key && findKeyProblem(key, { key, region: caller.region, groupArn }));
+  const key = parts.examineKey(arn, { caller, call, groupArn });
+  requireDependent(parts.identities, change, {
+    rule: 'log-key-permission',
+    checks: key?.callerNeeds ?? [],
+    refuse: (check) =>
+      new DeniedError('AccessDeniedException', formatDenial(groupArn), explainDenial([check])),
+  });
+  const problem = findPlaceProblem(arn, key, caller) ?? (key && findKeyProblem(key));
   if (!problem) return;
   const { kind, text, advice } = problem;
   const rule = kind === 'uncertain' ? 'log-group-key-access' : 'log-group-key';
@@ -64,7 +61,7 @@ const formatDenial = (groupArn: string): string =>
 
 function findPlaceProblem(
   arn: string,
-  key: KeyDetails | undefined,
+  key: ExaminedKey | undefined,
   { principal, region }: AwsCaller,
 ): KeyProblem | undefined {
   const place = parseArn(arn);
@@ -79,36 +76,29 @@ function findPlaceProblem(
   return { kind: 'denied', text: 'does not exist', advice };
 }
 
-function findKeyProblem(key: KeyDetails, use: KeyUse): KeyProblem | undefined {
-  const problems = [findAccessProblem(key, use), findSpecProblem(key), findStateProblem(key)];
+function findKeyProblem(key: ExaminedKey): KeyProblem | undefined {
+  const problems = [findAccessProblem(key), findSpecProblem(key), findStateProblem(key)];
   const found = problems.filter((problem) => problem !== undefined);
   return found.find(({ kind }) => kind !== 'uncertain') ?? found[0];
 }
 
-function findAccessProblem(key: KeyDetails, use: KeyUse): KeyProblem | undefined {
-  const logs = getLogsPrincipal(use.region);
-  const isRuledOut = [...CRYPTOGRAPHY, 'kms:GenerateDataKeyWithoutPlaintext'].every(
-    (action) => isAllowedToLogs(use, action) === 'no',
-  );
-  const mayHaveGrant =
-    key.hasMoreGrants || key.grants.some(({ grantee }) => grantee.startsWith('logs.'));
-  if (isRuledOut && !mayHaveGrant) {
+function findAccessProblem({ answer, calls }: ExaminedKey): KeyProblem | undefined {
+  if (answer === 'works') return undefined;
+  const logs = calls[0]?.principal;
+  if (answer === 'fails') {
     return { kind: 'denied', text: `has a policy that does not let ${logs} use it for this group` };
   }
-  const doubtful = [...CRYPTOGRAPHY, 'kms:DescribeKey'].filter(
-    (action) => isAllowedToLogs(use, action) !== 'yes',
-  );
-  if (doubtful.length === 0) return undefined;
+  const doubtful = calls.flatMap(({ result, action }) => (result === 'allowed' ? [] : action));
   return { kind: 'uncertain', text: `may not allow ${doubtful.join(', ')} to ${logs}` };
 }
 
-function findSpecProblem({ spec }: KeyDetails): KeyProblem | undefined {
+function findSpecProblem({ spec }: ExaminedKey): KeyProblem | undefined {
   if (spec === 'SYMMETRIC_DEFAULT') return undefined;
   const advice = 'Use a key with the spec SYMMETRIC_DEFAULT.';
   return { kind: 'unusable', text: 'is not a symmetric encryption key', advice };
 }
 
-function findStateProblem({ state }: KeyDetails): KeyProblem | undefined {
+function findStateProblem({ state }: ExaminedKey): KeyProblem | undefined {
   if (state === 'Enabled' || state === 'Updating') return undefined;
   const kind = state === 'Creating' ? 'uncertain' : 'unusable';
   return { kind, text: `is in the state ${state}`, advice: 'Use a key that is enabled.' };

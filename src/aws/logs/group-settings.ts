@@ -117,7 +117,7 @@ const change = <Request extends Fields>(
       const place = { caller, name: getName(params, caller) };
       const implied = await findImplied(parts, place.name, caller);
       await changeRecord(parts.store, place, (group = implied) => {
-        if (group) return to(group, params, { parts, caller, call });
+        if (group) return to(group, params, { action: name, parts, caller, call });
         throw noSuchGroup();
       });
       return {};
@@ -161,7 +161,8 @@ export const SETTING_ACTIONS: LogActions = {
       await changeRecord(parts.store, { caller, name }, (group) => {
         const message = 'The specified log group already exists';
         if (group) throw new KeyspanError('ResourceAlreadyExistsException', message);
-        if (kmsKeyId !== undefined) checkKey({ parts, caller, call }, name, kmsKeyId);
+        if (kmsKeyId !== undefined)
+          checkKey({ action: 'CreateLogGroup', parts, caller, call }, name, kmsKeyId);
         return addTags({ ...newRecord(parts, name), ...settings }, tags);
       });
       return {};

@@ -1,3 +1,4 @@
+import { examineLogKey } from '../../aws/kms/service-uses/log-group-use.js';
 import type { LogParts } from '../../aws/logs/action.js';
 import { createLocalHost } from '../../aws/logs/log-host.js';
 import type { AuditOptions } from '../../aws/endpoint/audited-operations.js';
@@ -19,7 +20,7 @@ export function createLogParts(
     real: () => clock.real(),
     events,
     log,
-    describeKey: (arn) => options.kms.inventory.describeByArn(arn),
+    examineKey: (arn, request) => examineLogKey(options.kms, arn, request),
     hosts: () => options.listLogHosts?.(local) ?? new Map([['local', local]]),
     listHsms: async (scope) => {
       // these are read first, so that an HSM that leaves meanwhile is in both lists, not in neither

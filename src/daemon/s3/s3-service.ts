@@ -173,7 +173,7 @@ export class S3Service implements AsyncDisposable {
         return faults ? faults.performForS3(action, request, work) : work();
       },
       explainKms: (question, caller) => kms.explain(question, caller),
-      findAliasTarget: (arn) => kms.inventory.describeByArn(arn)?.arn,
+      findAliasTarget: (arn) => kms.inventory.resolveArn(arn)?.arn,
       hasKmsMaterial: hasStoredMaterial,
       identities: callers.directory,
       directory: this.#directory,

@@ -11,25 +11,30 @@ export const OPERATOR_ACCESS_KEY = object({
 });
 export type OperatorAccessKey = Infer<typeof OPERATOR_ACCESS_KEY>;
 
-/** The operator's question whether a principal may perform an action. */
-export const POLICY_QUESTION = object({
-  /** an ARN, or a user name, `user/NAME` or `role/NAME` in the installation's account */
-  principal: text({ max: 2_048 }),
+/** The fields that the questions about an action and about a service's use share. */
+export const QUESTION_FIELDS = {
   /** names the caller instead of `principal` */
   accessKey: optional(OPERATOR_ACCESS_KEY),
-  /** for example `kms:Decrypt` */
-  action: text({ max: 128, pattern: /^(?:kms|s3):[A-Za-z]+$/ }),
-  /** for an S3 action: `s3://BUCKET/KEY`, or the ARN of a bucket or an object */
-  resource: optional(text({ max: 2_048 })),
   /** id, ARN, or alias; absent for actions without a key */
   key: optional(text({ max: 2_048 })),
   /** where a key is that no ARN names; by default the installation's region */
   region: optional(text({ max: 32, pattern: REGION })),
   /** JSON; stands in for the key's policy, for this question only */
   keyPolicy: optional(text({ min: 0, max: LIMITS.kms_policy_text_max_chars })),
-  encryptionContext: orElse(mapOf(value), {}),
   /** values of condition keys, which override computed ones */
   conditions: orElse(mapOf(list(value, { min: 1, max: LIMITS.explained_values_max })), {}),
+};
+
+/** The operator's question whether a principal may perform an action. */
+export const POLICY_QUESTION = object({
+  /** an ARN, a service, or a user name, `user/NAME` or `role/NAME` in the installation's account */
+  principal: text({ max: 2_048 }),
+  /** for example `kms:Decrypt` */
+  action: text({ max: 128, pattern: /^(?:kms|s3):[A-Za-z]+$/ }),
+  /** for an S3 action: `s3://BUCKET/KEY`, or the ARN of a bucket or an object */
+  resource: optional(text({ max: 2_048 })),
+  encryptionContext: orElse(mapOf(value), {}),
+  ...QUESTION_FIELDS,
 });
 export type PolicyQuestion = Infer<typeof POLICY_QUESTION>;
 
@@ -82,7 +87,7 @@ export interface PolicyFix {
   readonly where: string;
   readonly statement: {
     readonly Effect: 'Allow';
-    readonly Principal?: { readonly AWS: string };
+    readonly Principal?: { readonly AWS: string } | { readonly Service: string };
     readonly Action: string | readonly string[];
     readonly Resource?: string;
     readonly Condition?: PolicyCondition;

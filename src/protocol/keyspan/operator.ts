@@ -8,6 +8,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { HomeChange } from '../../core/files/home-guard.js';
 import { HSM_SESSION_ACTIONS } from '../hsm/session.js';
 import { POLICY_QUESTION, type PolicyExplanation } from '../aws/policy-explanation.js';
+import { USE_QUESTION, type UseAnswer } from '../aws/use-answer.js';
 import { BACKUP_ACTIONS } from './backup-actions.js';
 import { REVIEW_ACTIONS } from '../cloudhsm/review.js';
 import type { ClockStatus } from '../clock-status.js';
@@ -354,6 +355,7 @@ export const OPERATOR_ACTIONS = {
   ...PROXY_ACTIONS,
   ...REVIEW_ACTIONS,
   PolicyExplain: action(POLICY_QUESTION, returns<PolicyExplanation>(), { console: 'read' }),
+  PolicyExplainUse: action(USE_QUESTION, returns<UseAnswer>()),
   ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
   TokenCreate: action(

@@ -117,6 +117,14 @@ const CERTAIN_RULES = {
     advice: "Add cloudhsm:DescribeClusters and iam:CreateServiceLinkedRole to the caller's policy.",
     source: 'KMS guide, "Control access to your AWS CloudHSM key store"',
   },
+  'log-key-permission': {
+    ...PERMISSION,
+    title: 'giving a log group a KMS key without kms:DescribeKey',
+    problem: 'CloudWatch Logs refuses a KMS key, because a permission is missing',
+    reason: "CloudWatch Logs uses the caller's permissions to look at the key",
+    advice: 'Allow the caller kms:DescribeKey on the key.',
+    source: `${LOG_KEY_GUIDE}. No recording confirms it`,
+  },
   'cluster-permission': {
     ...PERMISSION,
     doubt: 'real-account',

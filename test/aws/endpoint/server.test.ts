@@ -117,6 +117,7 @@ describe('a signed request', () => {
     const origins: unknown[] = [];
     const perform: AwsOperations['perform'] = async (_action, _params, { origin }) => {
       origins.push([origin.viaService, origin.sourceArn, origin.vpcEndpoint?.vpc]);
+      expect(origin.isSecure).toBe(origin.viaService !== undefined);
       return {};
     };
     const { url } = await scene(perform, { trustServiceHeader: trust });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Events } from '../../../src/audit/events.js';
 import { LOCAL_ORIGIN, type AwsCaller } from '../../../src/aws/endpoint/service.js';
+import { examineLogKey } from '../../../src/aws/kms/service-uses/log-group-use.js';
 import { logsService } from '../../../src/aws/logs/cloudwatch-logs.js';
 import type { Call } from '../../../src/core/call.js';
 import { deadlineIn } from '../../../src/core/deadline.js';
@@ -25,7 +26,7 @@ function openLogs({ kms, store }: KmsFixture, { enforce }: { readonly enforce: b
       of: () => ({ policies: [], tags: new Map() }),
       enforcement: { enforce },
     },
-    describeKey: (arn) => kms.inventory.describeByArn(arn),
+    examineKey: (arn, request) => examineLogKey(kms, arn, request),
     listHsms: () => Promise.resolve([]),
     hosts: () => new Map(),
     real: Date.now,
@@ -111,6 +112,7 @@ const POLICIES: Partial<Record<Verdict, Record<string, object[]>>> = {
     'a Deny that spares services': [
       allow(),
       deny({
+        Action: 'kms:Decrypt',
         Condition: {
           StringNotEquals: { 'aws:PrincipalOrgID': 'o-a1b2c3d4e5' },
           BoolIfExists: { 'aws:PrincipalIsAWSService': 'false' },
@@ -119,7 +121,7 @@ const POLICIES: Partial<Record<Verdict, Record<string, object[]>>> = {
     ],
     'a Deny of all others': [
       allow(),
-      deny({ Principal: undefined, NotPrincipal: { Service: LOGS } }),
+      deny({ Principal: undefined, NotPrincipal: { Service: LOGS, AWS: ACCOUNT } }),
     ],
   },
   noted: {
@@ -156,6 +158,19 @@ describe.each(Object.entries(POLICIES))('a key policy is %s', (verdict, policies
   });
 });
 
+test.each([
+  ['without', {}, ['log-key-permission']],
+  ['with', { Action: 'kms:*' }, []],
+  ['with, only through Logs,', { Action: 'kms:*', ...VIA_LOGS }, []],
+])('a caller %s kms:DescribeKey gives a group a key', async (_title, fields, rules) => {
+  await using at = await KmsFixture.open();
+  const forCaller = allow({ Principal: { AWS: ACCOUNT }, Action: 'kms:Decrypt', ...fields });
+  const kmsKeyId = await createKey(at, [allow(), forCaller], {}, OTHER_ROOT);
+  const logs = openLogs(at, { enforce: false });
+  expect(await logs('CreateLogGroup', { ...BY_NAME, kmsKeyId })).toEqual({ result: {}, rules });
+  expect(await logs('AssociateKmsKey', { ...BY_NAME, kmsKeyId })).toEqual({ result: {}, rules });
+});
+
 const afterAction = (action: 'DisableKey' | 'ScheduleKeyDeletion') => async (at: KmsFixture) => {
   const KeyId = await createKey(at, [allow()]);
   await at.call(action, { KeyId });
@@ -182,7 +197,11 @@ test.each<[string, Verdict, (at: KmsFixture) => Promise<string>]>([
   ['a malformed id', 'AccessDeniedException', missing(ACCOUNT, 'key/example')],
   ['a missing alias', 'AccessDeniedException', missing(ACCOUNT, 'alias/aws/logs')],
   ['an unknown key of another account', 'noted', missing('999999999999', KEY)],
-  ["another account's key", 'accepted', (at) => createKey(at, [allow()], {}, OTHER_ROOT)],
+  [
+    "another account's key",
+    'accepted',
+    (at) => createKey(at, [allow(), allow({ Principal: { AWS: ACCOUNT } })], {}, OTHER_ROOT),
+  ],
   [
     "another region's key",
     'AccessDeniedException',

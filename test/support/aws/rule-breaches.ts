@@ -178,6 +178,17 @@ export const BREACHES: [AwsRuleId, RegExp, Story][] = [
     async ({ root }) => (await appWith(root, allow('kms:*'))).createKey({ MultiRegion: true }),
   ],
   [
+    'log-key-permission',
+    /^AccessDeniedException: The specified KMS key does not exist or is not allowed/,
+    async ({ root }) => {
+      const Principal = { AWS: root.account, Service: 'logs.amazonaws.com' };
+      const statement = allow('kms:*', { Principal, Resource: '*' });
+      const Policy = JSON.stringify({ Version: '2012-10-17', Statement: [statement] });
+      const group = { logGroupName: 'app', kmsKeyId: await root.createKey({ Policy }) };
+      return (await appWith(root, allow('logs:*'))).json('logs', 'CreateLogGroup', group);
+    },
+  ],
+  [
     'cluster-permission',
     /^AccessDeniedException: .* iam:CreateServiceLinkedRole /,
     async ({ root }) => createCluster(await appWith(root, allow('cloudhsm:*'), allow('ec2:*'))),

@@ -5,6 +5,7 @@ import {
   type DenialExplanation,
   type PolicyFix,
 } from '../../../protocol/aws/policy-explanation.js';
+import { isServiceLinked } from '../../principal.js';
 import { describePermission } from './denied-permission.js';
 import {
   describeDenies,
@@ -86,7 +87,9 @@ function explainWith(checks: readonly Authorization[], wording: Wording): Denial
     if (gaps.length === 0) continue;
     const lacking = describeGaps(request, policies, gaps, wording);
     const reason = check.preface ? `${check.preface} ${lacking}` : lacking;
-    if (unchangeable && gaps.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
+    const places = findPlaces(check, gaps);
+    if (!places) return hopeless(`${reason} ${SERVICE_LINKED}`);
+    if (unchangeable && places.includes(RESOURCE)) return hopeless(`${reason} ${unchangeable}`);
     // a grant can stand in only for these two types of policies
     const couldBeGranted = gaps.includes(RESOURCE) || gaps.includes('identity-based policy');
     const grant = couldBeGranted ? check.describeNearestGrant?.() : undefined;
@@ -96,9 +99,27 @@ function explainWith(checks: readonly Authorization[], wording: Wording): Denial
     const unmet = findUnmetConditions(request, policies, gaps);
     if (unmet) return { ...hopeless(reason), ...unmet };
     reasons.push(reason);
-    fixes.push(...gaps.map((policy) => buildFix(check, policy)));
+    fixes.push(...places.map((policy) => buildFix(check, policy)));
   }
   return { reason: shorten(reasons.join(' ')), fixes: mergeActions(fixes) };
+}
+
+const SERVICE_LINKED = 'Nobody can change the policies of a service-linked role.';
+
+/**
+ * Only a resource policy of its own account can give a service-linked role a permission.
+ * @returns undefined if no policy that can be changed fills the gaps
+ */
+function findPlaces({ request, policies }: Authorization, gaps: PolicyType[]) {
+  if (!isServiceLinked(findPolicyHolder(request, policies))) return gaps;
+  return policies.resource?.account === request.principal.account
+    ? ([RESOURCE] as PolicyType[])
+    : undefined;
+}
+
+function namePrincipal(request: AccessRequest, policies: Policies) {
+  const holder = findPolicyHolder(request, policies);
+  return request.principal.type === 'Service' ? { Service: holder } : { AWS: holder };
 }
 
 /**
@@ -126,7 +147,7 @@ export function allowEverything(kind: 'key' | 'identity', Principal?: object): P
 function fillGap(request: AccessRequest, policies: Policies, gap: PolicyType): Policies {
   switch (gap) {
     case RESOURCE: {
-      const document = allowEverything('key', { AWS: findPolicyHolder(request, policies) });
+      const document = allowEverything('key', namePrincipal(request, policies));
       return { ...policies, resource: policies.resource && { ...policies.resource, document } };
     }
     case 'identity-based policy':
@@ -154,7 +175,7 @@ function buildFix(check: Authorization, policy: PolicyType): PolicyFix {
   const owner = name === 'bucket policy' ? request.resource.split('/')[0] : request.resource;
   const statement = {
     Effect: 'Allow',
-    Principal: { AWS: holder },
+    Principal: namePrincipal(request, policies),
     Action,
     // a key policy calls its key `*`, and a trust policy has no Resource
     ...(name !== 'trust policy' && { Resource: name === 'key policy' ? '*' : Resource }),

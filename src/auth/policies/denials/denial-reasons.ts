@@ -75,6 +75,9 @@ function describeGap(request: AccessRequest, policies: Policies, gap: PolicyType
   const { action, principal } = request;
   const policy = getResourcePolicyName(request);
   const isForeign = resource !== undefined && resource.account !== principal.account;
+  if (principal.type === 'Service') {
+    return `The ${policy} does not allow ${action} to this service, which no account includes.`;
+  }
   if (gap === RESOURCE) {
     const whose = isForeign ? `${policy} in account ${resource.account}` : policy;
     return `The ${whose} allows ${action} neither to the caller nor to its account.`;

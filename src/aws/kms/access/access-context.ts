@@ -1,4 +1,5 @@
 import { listed, RequestContext, tagValues } from '../../../auth/policies/request-context.js';
+import type { Assumption } from '../../../auth/policies/condition.js';
 import type { ConditionContext } from '../../../auth/policies/policy-variables.js';
 import type { EncryptionContext } from '../formats/ciphertext.js';
 import type { GrantTerms } from '../records/grant-records.js';
@@ -26,6 +27,8 @@ export interface AccessDetails {
    * once, only if a policy has conditions; these keys take precedence.
    */
   readonly keys?: () => Iterable<readonly [string, readonly string[]]>;
+  /** for the call of one of AWS's services, whose values are not all known */
+  readonly assume?: Assumption;
 }
 
 /** A permission that a request needs. */
@@ -45,7 +48,7 @@ type Value = string | readonly string[] | undefined;
  */
 const KEYS: ReadonlyMap<string, (access: Access) => Value> = new Map([
   ['aws:tagkeys', ({ details }) => nonEmpty(details.requestTags?.map(({ key }) => key))],
-  ['kms:calleraccount', ({ caller }) => caller.principal.account],
+  ['kms:calleraccount', callerAccount],
   ['kms:viaservice', ({ caller }) => caller.origin?.viaService],
   ['kms:keyspec', ({ key }) => key?.spec],
   ['kms:customermasterkeyspec', ({ key }) => key?.spec],
@@ -85,6 +88,10 @@ export class AccessContext implements ConditionContext {
 
   get isPartitionEnforced(): boolean | undefined {
     return (this.#global ??= globalContext(this.#access)).isPartitionEnforced;
+  }
+
+  get assume(): Assumption | undefined {
+    return this.#access.details.assume;
   }
 
   get(key: string): readonly string[] | undefined {
@@ -140,6 +147,10 @@ function* pairs(tags: readonly Tag[] = []): Iterable<readonly [string, string]> 
 /** A condition key without values is absent. */
 const nonEmpty = (values: readonly string[] | undefined): Value =>
   values && values.length > 0 ? values : undefined;
+
+function callerAccount({ caller: { principal } }: Access): Value {
+  return principal.type === 'Service' ? undefined : principal.account;
+}
 
 function multiRegionKeyType({ key }: Access): Value {
   if (!key?.multiRegion) return undefined;

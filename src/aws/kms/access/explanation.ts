@@ -52,14 +52,19 @@ export async function explainAccess(
   assert(shown, 'a request needs at least one permission');
   const key = checks[0]?.access.key;
   const owner = key && parsePrincipal(rootArn(key.account));
+  const remarks = draft && owner && listRemarks(kms.identities, owner, draft.document);
   return {
     ...shown,
     ...(shown.allowed && newAlias && { reason: `${shown.reason}. ${KEY_UNCHECKED}` }),
     ...(!shown.allowed && { denial: shown.denial ?? explainChecks(checks) }),
     stateRefusal: key && findStateRefusal(key, getDeclaration(findAction(question.action))),
-    remarks: draft && owner && listRemarks(kms.identities, owner, draft.document),
+    remarks: caller.principal.type === 'Service' ? [...(remarks ?? []), OF_SERVICE] : remarks,
   };
 }
+
+const OF_SERVICE =
+  "A service's real call has a source and an encryption context, and a statement without a " +
+  'condition on them lets any account use the key through it. --use knows those values.';
 
 const KEY_UNCHECKED = 'A new alias also needs this permission on its key, which was not checked';
 
@@ -126,7 +131,7 @@ function requireExplainable({ action, key, keyPolicy }: PolicyQuestion): void {
 }
 
 /** Finds a key as the caller names it, or by id or ARN in any account. */
-function findAnyKey(kms: KmsContext, caller: KmsCaller, given: string): FoundKey {
+export function findAnyKey(kms: KmsContext, caller: KmsCaller, given: string): FoundKey {
   const account = kms.records.isKeyId(given)
     ? kms.records.findKeyAccount(given)
     : parseArn(given)?.account;
@@ -152,7 +157,7 @@ function formatPermission(
         return effect === 'Allow' && applies && !delegates;
       }),
   );
-  const isDirect = key?.account === principal.account && isNamed;
+  const isDirect = principal.type === 'Service' || (key?.account === principal.account && isNamed);
   const by = !key ? own : isDirect ? RESOURCE_BASED : `${RESOURCE_BASED} and ${own}`;
   return `${who} on resource: ${resource} ${by}`;
 }

@@ -7,6 +7,7 @@ import {
   isWithin,
   takesContext,
 } from '../grants/grant-constraints.js';
+import { markAsService } from '../grants/grant-index.js';
 import type { StoredGrant } from '../records/grant-records.js';
 import type { StoredKey } from '../records/records.js';
 import type { Access } from './access-context.js';
@@ -41,7 +42,8 @@ export function describeNearestGrant(access: Access): string | undefined {
 function listCallersGrants({ kms, caller: { principal } }: Access, key: StoredKey): StoredGrant[] {
   const names = kms.identities.of(principal).names ?? principal.names;
   const grantees = principal.type === 'Account' ? names : [...names, principal.root];
-  return grantees
+  const asService = principal.type === 'Service' ? names.map(markAsService) : [];
+  return [...grantees, ...asService]
     .flatMap((grantee) => kms.records.grants.ofGrantee(key, grantee, LIMITS.explained_grants_max))
     .filter(({ endedAt }) => endedAt === undefined);
 }

@@ -168,7 +168,9 @@ function buildOrigin({ question, caller }: Simulation): KmsCaller['origin'] {
   const [vpc] = getConditionValues(question, 'aws:SourceVpc') ?? [usual?.vpc];
   const [id] = getConditionValues(question, 'aws:SourceVpce') ?? [usual?.id];
   const vpcEndpoint = vpc === undefined && id === undefined ? undefined : { ...usual, vpc, id };
-  return { ...caller.origin, viaService, sourceArn, vpcEndpoint };
+  const isFromService = viaService !== undefined || caller.principal.type === 'Service';
+  const isSecure = isFromService || caller.origin?.isSecure;
+  return { ...caller.origin, isSecure, viaService, sourceArn, vpcEndpoint };
 }
 
 function getConditionValues(

@@ -88,6 +88,9 @@ class PathIndex {
   }
 }
 
+/** Keeps a GranteeServicePrincipal apart from a GranteePrincipal of the same name. */
+export const markAsService = (name: string): string => `service ${name}`;
+
 const ENDED = 'ended';
 const byGrantee = (grantee: string): string => `grantee\n${grantee}`;
 const byDigest = (digest: string): string => `digest\n${digest}`;
@@ -135,13 +138,12 @@ class KeyGrants {
   }
 
   #indexKeysFor(grant: StoredGrant): string[] {
-    const { grantee: given, endedAt } = grant;
+    const { grantee: given, granteeService, endedAt } = grant;
     const names: string[] = endedAt === undefined ? [] : [ENDED];
     const digest = endedAt === undefined ? digestGrantTerms(grant) : undefined;
     if (digest !== undefined) names.push(byDigest(digest));
-    if (given === undefined) return names;
-    const grantee = comparablePrincipal(given);
-    names.push(byGrantee(grantee));
+    const grantee = granteeService ?? comparablePrincipal(given ?? '');
+    names.push(byGrantee(granteeService ? markAsService(grantee) : grantee));
     for (const operation of grant.operations) {
       const under = constraintIndexKeys(grant.constraints, operation);
       names.push(this.#leastUsed(under.map((one) => byUse(grantee, operation, one))));

@@ -2,7 +2,12 @@ import { KeyspanError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import { localizeArn } from '../../../core/arn.js';
 import { ExplainedError } from '../../../core/errors/explained-error.js';
-import { isFederatedUser, readPrincipal, withoutPath } from '../../../auth/principal.js';
+import {
+  isFederatedUser,
+  isServiceName,
+  readPrincipal,
+  withoutPath,
+} from '../../../auth/principal.js';
 import type { KmsParams } from '../../../protocol/aws/kms.js';
 import {
   GRANT_OPERATIONS,
@@ -16,8 +21,6 @@ import type { StoredKey } from '../records/records.js';
 
 type GrantParams = KmsParams<'CreateGrant'>;
 type Constraints = GrantRecord['constraints'];
-
-const SERVICE = /^(?:[a-z0-9-]+\.)+amazonaws\.com(?:\.cn)?$/;
 
 /** Operations that grants on any key may allow. These lists have the order of AWS's message. */
 const ALWAYS: readonly GrantOperation[] = ['CreateGrant', 'RetireGrant', 'DescribeKey'];
@@ -84,7 +87,7 @@ export function readTerms(given: GrantParams): GrantTerms {
  * @throws InvalidArnException
  */
 export function readGrantPrincipal(arn: string): string {
-  if (readPrincipal(arn) || isFederatedUser(arn) || SERVICE.test(arn)) return localizeArn(arn);
+  if (readPrincipal(arn) || isFederatedUser(arn) || isServiceName(arn)) return localizeArn(arn);
   throw invalidGrantPrincipal('write the ARN of a user, a role or an account root', arn);
 }
 
@@ -102,7 +105,7 @@ export const invalidGrantPrincipal = (reason: string, arn: string): KeyspanError
 export const comparablePrincipal = (arn: string): string => withoutPath(arn);
 
 function readService(name: string): string {
-  if (SERVICE.test(name)) return name;
+  if (isServiceName(name)) return name;
   throw invalid(`${name} is not a valid service principal.`);
 }
 

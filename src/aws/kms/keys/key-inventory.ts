@@ -221,12 +221,11 @@ export class KeyInventory {
     return findKey(this.#records, { caller, action: 'DescribeKey' }, name).key;
   }
 
-  /** Describes the key that the ARN of a key or an alias names, without the HSMs that hold it. */
-  describeByArn(arn: string): KeyDetails | undefined {
+  /** Finds the key that the ARN of a key or an alias names. */
+  resolveArn(arn: string): StoredKey | undefined {
     const { account = '', region = '', resource = '' } = parseArn(arn) ?? {};
     const alias = this.#records.effectiveAlias(account, region, resource);
-    const key = alias ? this.#records.findAliasTarget(alias) : this.findByArn(arn);
-    return key && this.describe(key, () => []);
+    return alias ? this.#records.findAliasTarget(alias) : this.findByArn(arn);
   }
 
   describe(key: StoredKey, findHolders: FindHolders): KeyDetails {

@@ -195,7 +195,8 @@ describe("each service's policy", () => {
     for (const Operations of [['Decrypt'], ['Encrypt', 'ReEncryptFrom', 'ReEncryptTo']]) {
       await at.call('CreateGrant', { ...grant, Operations }, via(ALICE, 'acm'));
     }
-    expect(at.kms.inventory.describeByArn(Arn)).toMatchObject({
+    const { inventory } = at.kms;
+    expect(inventory.describe(inventory.resolveArn(Arn), () => [])).toMatchObject({
       tags: {},
       rotation: { periodDays: 365 },
       grants: [expect.anything(), expect.anything()],

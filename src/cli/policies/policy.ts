@@ -16,12 +16,15 @@ import { keyOption, regionOption } from '../shared-options.js';
 import { withHint } from '../../terminal/error-text.js';
 import { onePair, severalPairs } from '../../terminal/option-values.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
-import { suggestAction } from './action-help.js';
-import { chooseRegion, type RegionOptions } from './key-region.js';
+import { suggestAction } from '../kms/action-help.js';
+import { chooseRegion, type RegionOptions } from '../kms/key-region.js';
 
 export interface ExplainOptions extends RegionOptions {
   readonly principal?: string;
-  readonly action: string;
+  readonly action?: string;
+  readonly use?: string;
+  readonly by?: string;
+  readonly source?: string;
   readonly resource?: string;
   readonly key?: string;
   /** a file */
@@ -41,13 +44,25 @@ export function define(program: Command): void {
           '"env" uses the access key in the environment',
       ).conflicts('principal'),
     )
-    .option('--principal <arn>', 'the caller by ARN: an account root, a user, a role or a session')
-    .requiredOption(
+    .option('--principal <arn>', 'the caller by ARN, or a service such as sns.amazonaws.com')
+    .addOption(
+      new Option(
+        '--use <name>',
+        'ask whether an AWS service can use the key, as in sqs.send; "help" lists the uses',
+      ).conflicts(['action', 'context']),
+    )
+    .option('--by <service>', 'with --use: the service that acts in place of the caller')
+    .option('--source <arn>', 'with --by: the rule, alarm, bucket, topic or trail that sends')
+    .option(
       '--action <name>',
       'the action: Decrypt, kms:Decrypt, ReEncryptFrom, s3:GetObject, …',
       parseAction,
     )
-    .option('--resource <url>', 'for an S3 action: s3://BUCKET/KEY, s3://BUCKET or an ARN')
+    .option(
+      '--resource <url>',
+      'for an S3 action: s3://BUCKET/KEY, s3://BUCKET or an ARN; ' +
+        'with --use: the ARN of what the key protects',
+    )
     .addOption(
       keyOption(
         'the key: id, ARN or alias; omit it for actions without a key, such as kms:CreateKey',
@@ -82,20 +97,25 @@ function parseAction(text: string): string {
 /** @returns the exit code: 0 if allowed, 1 if denied */
 async function explainPolicy(options: ExplainOptions, command: Command): Promise<number> {
   const { as, principal = as, action, key, context = {}, condition = {} } = options;
-  if (principal === undefined)
-    command.error("error: required option '--principal <arn>' not specified");
+  const { use, by, source } = options;
   const { accessKey } = nameCaller(as);
-  const question = {
-    principal,
+  const common = {
     accessKey,
-    action,
     resource: options.resource,
     key,
     region: chooseRegion(options),
     keyPolicy: options.keyPolicy === undefined ? undefined : readPolicyFile(options.keyPolicy),
-    encryptionContext: context,
     conditions: condition,
   };
+  if (use !== undefined) {
+    const { askAboutUse } = await import('./service-use.js');
+    return await askAboutUse({ ...common, principal, use, by, source }, options);
+  }
+  if ((by ?? source) !== undefined) command.error('error: --by and --source need --use');
+  if (action === undefined) command.error("error: required option '--action <name>' not specified");
+  if (principal === undefined)
+    command.error("error: required option '--principal <arn>' not specified");
+  const question = { ...common, principal, action, encryptionContext: context };
   const explanation = await callOperator(findHome(options.home), 'PolicyExplain', question).catch(
     (error: unknown) => {
       if (findDetail(error)?.kind !== 'unknown-permission') throw error;

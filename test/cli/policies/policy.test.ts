@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatExplanation } from '../../../src/cli/kms/policy.js';
+import { formatExplanation } from '../../../src/cli/policies/policy.js';
 import type { ExplainedStatement } from '../../../src/protocol/aws/policy-explanation.js';
 
 const applying: ExplainedStatement = {
