@@ -37,7 +37,8 @@ import type { XksEndpoint } from './xks/endpoint.js';
 import type { Pkcs11Services } from './pkcs11/endpoint.js';
 import { Roles } from '../verdicts/recorder/permissions/roles.js';
 import { revocationHandlers } from '../operator/revocation-actions.js';
-import type { NameLost } from '../operator/diagnosis/key-troubles.js';
+import type { StoredKey } from '../aws/kms/records/records.js';
+import { diagnoseKmsKey, type NameLost } from '../operator/diagnosis/key-troubles.js';
 import { equalConstantTime } from '../core/bytes.js';
 import { discardHandlers } from '../operator/discard-actions.js';
 import { recoverRunning } from './clusters/recover-tokens.js';
@@ -200,9 +201,10 @@ export function serviceHandlers(
   parts.recorder.roles = roles;
   const { secrets } = context;
   const certificateParts = { store, events, secrets, directory: callers.directory };
+  const diagnose = (key: StoredKey) => diagnoseKmsKey({ kms, control, search, recovery }, key);
   let snapshots: InstallationSnapshots | undefined;
   return {
-    ...policyHandlers({ kms, s3 }, { callers, account }, config.region),
+    ...policyHandlers({ kms, s3, diagnose }, { callers, account }, config.region),
     ...keyHandlers({ kms, callers, clusters, control, search, recovery, account, region }),
     ...discardHandlers({ kms, clusters, recovery, events }),
     ...credentialHandlers({ callers, account, events }),

@@ -8,17 +8,23 @@ import {
 } from '../auth/principal.js';
 import type { OperatorAccessKey, PolicyQuestion } from '../protocol/aws/policy-explanation.js';
 import type { Kms } from '../aws/kms/kms.js';
+import type { UseAsker } from '../aws/kms/service-uses/use-explanation.js';
 import type { S3 } from '../aws/s3/s3.js';
 import type { OperatorHandlers } from './server.js';
 import { LOCAL_ORIGIN } from '../aws/endpoint/service.js';
 import { findCaller, type CallerParts } from './operator-caller.js';
+
+interface PolicyServices extends Pick<UseAsker, 'diagnose'> {
+  readonly kms: Kms;
+  readonly s3: { load(): Promise<S3> };
+}
 
 /**
  * Explains how policies would decide a request that reached the AWS endpoint from this machine.
  * @param defaultRegion applies if the question names no region, and its key is no ARN
  */
 export function policyHandlers(
-  { kms, s3 }: { readonly kms: Kms; readonly s3: { load(): Promise<S3> } },
+  { kms, s3, diagnose }: PolicyServices,
   parts: CallerParts,
   defaultRegion: string,
 ) {
@@ -36,7 +42,8 @@ export function policyHandlers(
       const { explainUse } = await import('../aws/kms/service-uses/use-explanation.js');
       const key = question.key && kms.inventory.toReference(question.key);
       const caller = { principal: findAsked(given, accessKey), region: defaultRegion };
-      return explainUse(kms.context, { ...question, key }, caller);
+      const asking = { ...caller, account: parts.account, diagnose };
+      return explainUse(kms.context, { ...question, key }, asking);
     },
     PolicyExplain: async (question) => {
       const { principal: given, accessKey, region = defaultRegion } = question;

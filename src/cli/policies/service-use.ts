@@ -51,10 +51,14 @@ function formatAnswer(answer: UseAnswer): string[] {
   ];
 }
 
-function formatCall({ action, result, evidence, neededIf, reason }: DecidedCall): string[] {
+function formatCall(call: DecidedCall): string[] {
+  const { action, grantee, result, evidence, neededIf, reason } = call;
   const need = neededIf && result !== 'allowed' ? `; needed only if ${neededIf}` : '';
   const why = reason ? [`             ${reason}`] : [];
-  return [`    ${result.padEnd(9)}${action} (${evidence}${need})`, ...why];
+  return [
+    `    ${result.padEnd(9)}${action}${grantee ? ` to ${grantee}` : ''} (${evidence}${need})`,
+    ...why,
+  ];
 }
 
 const formatFix = ({ statements, grant, remarks }: UseFix): string[] => [

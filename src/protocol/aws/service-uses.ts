@@ -46,6 +46,8 @@ export interface ServiceUse {
   readonly via: readonly (string | undefined)[];
   /** the ARN of what the key protects, if a condition can depend on it */
   readonly resource?: string;
+  /** the form of that resource's name, if a condition would be misjudged with another */
+  readonly name?: { readonly pattern: RegExp; readonly example: string };
   /** whether the service's own calls are known to have that ARN as their source */
   readonly isOwnSource?: true;
   readonly context?: Context;
@@ -120,6 +122,7 @@ const SECRET = {
   protects: 'a secret',
   via: ['secretsmanager'],
   resource: arn('secretsmanager', 'secret:'),
+  name: { pattern: /.-[A-Za-z\d]{6}$/, example: 'NAME-AbCdEf, with its six random characters' },
   context: { SecretARN: '{resource}', SecretVersionId: '…' },
   failure: 'The request fails with AccessDeniedException, "Access to KMS is not allowed".',
   outage: 'Reads and writes fail with DecryptionFailure and EncryptionFailure, and then recover.',
@@ -137,6 +140,7 @@ const TABLE = {
   protects: 'a table',
   via: ['dynamodb'],
   resource: arn('dynamodb', 'table/'),
+  name: { pattern: /^[^/]+$/, example: 'NAME, without an index or a stream' },
   context: { 'aws:dynamodb:tableName': '{name}', 'aws:dynamodb:subscriberId': '{account}' },
   failure: 'The request fails with AccessDeniedException, "KMS key access denied error".',
   outage: 'Requests fail with ValidationException. The table is archived after seven days.',
@@ -209,7 +213,7 @@ export const SERVICE_USES: Readonly<Record<string, ServiceUse>> = {
     ...VOLUME,
     protects: 'a snapshot, whose volume gets another key',
     calls: list('recorded', ['ReEncryptFrom'], { isOnSameKey: false, context: SNAPSHOT }),
-    untested: "the volume's key, which is ebs.restore-target",
+    untested: "sharing, which no AWS managed key allows; the volume's key, in ebs.restore-target",
   },
   'ebs.restore-target': {
     ...VOLUME,

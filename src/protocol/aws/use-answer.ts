@@ -21,6 +21,8 @@ export type UseQuestion = Infer<typeof USE_QUESTION>;
 export interface DecidedCall {
   readonly principal: string;
   readonly action: string;
+  /** of CreateGrant, if it is known */
+  readonly grantee?: string | undefined;
   readonly evidence: Evidence;
   readonly result: 'allowed' | 'denied' | 'unknown';
   /** why it is denied, or what the result depends on */

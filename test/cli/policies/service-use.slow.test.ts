@@ -48,6 +48,17 @@ test(
   },
 );
 
+test("a connected store without an HSM makes its key's use fail", MANY_STEPS, async () => {
+  const printed = await follow(`keyspan key-store create own > /dev/null
+    keyspan key create --alias db --key-store own > /dev/null
+    id=$(keyspan call DescribeCustomKeyStores {} | jq -r '.CustomKeyStores[0].CloudHsmClusterId')
+    for hsm in $(keyspan hsm list --cluster $id | grep -o '^hsm-[a-z0-9]*'); do
+      keyspan hsm kill $hsm > /dev/null
+    done
+    ! keyspan policy explain --use rds.create --as arn:aws:iam::123456789012:root --key db`);
+  expect(printed).toMatch(/^FAILS\. .*HSM/m);
+});
+
 test('--use help needs no key, and options that would be ignored are refused', async () => {
   const printed = await follow(`exec 2>&1
     keyspan policy explain --use help

@@ -39,7 +39,10 @@ export function describeNearestGrant(access: Access): string | undefined {
 }
 
 /** A caller may have a grant for each of thousands of tenants, so only some of them are read. */
-function listCallersGrants({ kms, caller: { principal } }: Access, key: StoredKey): StoredGrant[] {
+export function listCallersGrants(
+  { kms, caller: { principal } }: Access,
+  key: StoredKey,
+): StoredGrant[] {
   const names = kms.identities.of(principal).names ?? principal.names;
   const grantees = principal.type === 'Account' ? names : [...names, principal.root];
   const asService = principal.type === 'Service' ? names.map(markAsService) : [];

@@ -2,13 +2,15 @@
 import { evaluate, type Decision } from '../../../auth/policies/evaluate.js';
 import type { PolicyDocument } from '../../../auth/policies/policy-document.js';
 import type { Principal } from '../../../auth/principal.js';
+import { LIMITS } from '../../../core/limits.js';
 import { GRANT_OPERATIONS } from '../../../protocol/aws/kms-fields.js';
 import type { DecidedCall, UseAnswer } from '../../../protocol/aws/use-answer.js';
 import type { Access } from '../access/access-context.js';
 import { explainChecks, isGranted, policiesOn, toAccessRequest } from '../access/authorize.js';
-import { describeNearestGrant } from '../access/nearest-grant.js';
-import { takesContext } from '../grants/grant-constraints.js';
+import { listCallersGrants } from '../access/nearest-grant.js';
+import { describeConstraints, takesContext } from '../grants/grant-constraints.js';
 import { conditionKeys } from '../grants/grant-terms.js';
+import type { StoredGrant } from '../records/grant-records.js';
 import type { StoredKey } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 import type { PlannedCall } from './planned-calls.js';
@@ -34,9 +36,11 @@ export function buildAccess(
 ): KeyAccess {
   const { action, terms, encryptionContext, sourceArn, conditions } = call;
   const operations = side === 'best' ? [] : [...GRANT_OPERATIONS];
-  // no service principal can use an AWS managed key as a member of its account
-  const isKnown = (name: string): boolean =>
-    call.isKnown(name) || (key.manager === 'AWS' && name === 'kms:calleraccount');
+  const isKnown = (name: string): boolean => {
+    // no service principal can use an AWS managed key as a member of its account
+    if (key.manager === 'AWS' && name === 'kms:calleraccount') return true;
+    return call.isKnown(name) && !lacksOrganization({ kms, key }, call, name);
+  };
   return {
     kms,
     key,
@@ -53,8 +57,16 @@ export function buildAccess(
   };
 }
 
+/** The real account may be in an organization, although no seed has given it one. */
+function lacksOrganization({ kms, key }: KeyScene, call: PlannedCall, name: string): boolean {
+  const [, whose] = /^aws:(principal|source|resource)org/.exec(name) ?? [];
+  const isStated = Object.keys(call.conditions).some((given) => given.toLowerCase() === name);
+  if (!whose || isStated || (whose === 'principal' && call.service)) return false;
+  return !kms.identities.organization?.((whose === 'resource' ? key : call.principal).account);
+}
+
 export function decideCall(scene: KeyScene, call: PlannedCall): DecidedCall {
-  const { principal, evidence, neededIf, viaServices } = call;
+  const { principal, evidence, neededIf, viaServices, terms } = call;
   const doubts = new Set<string>();
   const results = [principal, ...addOtherNames(principal, scene.key.region)].map((named) => {
     const byVia = viaServices.map((viaService) =>
@@ -65,7 +77,8 @@ export function decideCall(scene: KeyScene, call: PlannedCall): DecidedCall {
   });
   if (new Set(results).size > 1) doubts.add(`whether ${principal.arn} has other names`);
   const result = unite(results);
-  const decided = { principal: principal.arn, action: `kms:${call.action}`, evidence, neededIf };
+  const action = `kms:${call.action}`;
+  const decided = { principal: principal.arn, action, grantee: terms?.grantee, evidence, neededIf };
   if (result === 'allowed') return { ...decided, result };
   if (result === 'unknown') {
     return { ...decided, result, reason: `It depends on ${[...doubts].join(', ')}.` };
@@ -97,7 +110,7 @@ function decideArrival(scene: KeyScene, call: PlannedCall, arrival: Arrival, dou
   if (isAllowed(worst, decide(scene, worst))) return 'allowed';
   const decision = decide(scene, best);
   const isUndenied = decision.allowed || decision.kind === 'implicit-deny';
-  const mayMeetGrant = isUndenied && hasOpenValues(call) && describeNearestGrant(best);
+  const mayMeetGrant = isUndenied && hasOpenValues(call) && hasConstrainedGrant(best, call);
   if (!isAllowed(best, decision) && !mayMeetGrant) return 'denied';
   for (const doubt of own.size > 0 ? own : ["whether the call meets a grant's terms"]) {
     doubts.add(doubt);
@@ -109,6 +122,15 @@ function decide({ key, added }: KeyScene, access: KeyAccess): Decision {
   const policies = policiesOn(access);
   const identity = added ? [...policies.identity, added] : policies.identity;
   return evaluate(toAccessRequest(access, key.arn), { ...policies, identity });
+}
+
+function hasConstrainedGrant(access: KeyAccess, { action, terms }: PlannedCall): boolean {
+  const needed = [action, ...(terms?.operations ?? [])];
+  const grants = listCallersGrants(access, access.key);
+  const mayCover = ({ operations, constraints }: StoredGrant): boolean =>
+    needed.every((operation) => operations.includes(operation)) &&
+    describeConstraints(constraints) !== undefined;
+  return grants.length >= LIMITS.explained_grants_max || grants.some(mayCover);
 }
 
 /** Whether a grant's constraints could name something about the call that is not known. */

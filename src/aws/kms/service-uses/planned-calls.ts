@@ -53,6 +53,9 @@ export function planCalls(setting: UseSetting): PlannedCall[] {
   const source = readArn('--source', setting.source, actor?.source, place);
   const sourceAccount = source ? parseArn(source)?.account || caller.account : account;
   const name = resource?.slice(resource.indexOf('/') + 1);
+  if (setting.resource !== undefined && use.name?.pattern.test(name ?? '') === false) {
+    throw new KeyspanError('KeyspanUsage', `--resource must end in ${use.name.example}.`);
+  }
   const values = { ...place, account, resource, name, source, sourceAccount };
   return use.calls.map((given) => {
     if (!actor || given.grantee) return planCall(given, setting, values);

@@ -15,6 +15,11 @@ type Calls = readonly [PlannedCall, ...PlannedCall[]];
 type Remedy = Pick<UseFix, 'statements' | 'grant'>;
 
 const KEY_POLICY = 'resource-based policy';
+const OPERATORS: Readonly<Record<string, string>> = {
+  'aws:SourceArn': 'ArnLike',
+  // only CreateGrant has this key
+  'kms:GrantIsForAWSResource': 'BoolIfExists',
+};
 
 /** @param calls the calls of one principal that are not allowed */
 export function findFix(scene: KeyScene, calls: Calls): UseFix {
@@ -34,12 +39,13 @@ export function findFix(scene: KeyScene, calls: Calls): UseFix {
     const isMissing = isServiceLinked(principal.arn) && !scene.kms.identities.of(principal).arn;
     const remarks = [
       isUnrestricted && 'It is unrestricted: it also allows these actions outside of this use.',
+      calls.some(({ neededIf }) => neededIf) && 'It includes calls that are not always needed.',
       results.includes('unknown') && 'With it, a Deny may still apply.',
       isMissing && 'Create the role first. In a new account it is missing, and KMS refuses it.',
     ].filter((remark) => typeof remark === 'string');
     return { principal: principal.arn, ...remedy, remarks };
   }
-  return hopeless('No Allow helps. Narrow the Deny, or widen the boundary or the session policy.');
+  return hopeless('No further Allow helps. Look at the policy that the reasons above name.');
 }
 
 /** The remedies with the fewest parts come first. */
@@ -73,7 +79,10 @@ function listRemedies(scene: KeyScene, calls: Calls): Remedy[] {
   // a grant can pass on only its own operations, and its creator needs no service
   const passedOn = calls.flatMap(({ action, terms }) => [action, ...(terms?.operations ?? [])]);
   const grant = { KeyId: key.arn, GranteePrincipal: holder, Operations: [...new Set(passedOn)] };
-  const toRole = { StringEquals: { 'kms:GranteePrincipal': holder } };
+  const toRole = {
+    StringEquals: { 'kms:GranteePrincipal': holder },
+    'ForAllValues:StringEquals': { 'kms:GrantOperations': grant.Operations },
+  };
   const granting = { Action: ['kms:CreateGrant'], Resource: '*', Condition: toRole };
   return [[], [inKeyPolicy({ AWS: principal.root }, granting)]].map((statements) => ({
     statements,
@@ -84,8 +93,10 @@ function listRemedies(scene: KeyScene, calls: Calls): Remedy[] {
 /** Keeps each limit that all the calls are sure to meet. */
 function chooseConditions(scene: KeyScene, calls: Calls): PolicyCondition | undefined {
   const [{ principal, viaServices, sourceArn, encryptionContext }] = calls;
+  const isGranting = calls.some(({ action }) => action === 'CreateGrant');
   const limits = [
     ['kms:ViaService', ...viaServices.filter((via) => via !== undefined)],
+    ['kms:GrantIsForAWSResource', isGranting ? 'true' : OPEN],
     ['aws:SourceAccount', principal.account],
     ['aws:SourceArn', sourceArn ?? OPEN],
     ...Array.from(encryptionContext ?? [], ([name, text]) => [
@@ -98,7 +109,7 @@ function chooseConditions(scene: KeyScene, calls: Calls): PolicyCondition | unde
     const isOpen = first.endsWith(OPEN);
     // the beginning of a value limits nothing unless it has an account
     if (isOpen && !/:\d{12}:/.test(first)) continue;
-    const operator = name === 'aws:SourceArn' ? 'ArnLike' : isOpen ? 'StringLike' : 'StringEquals';
+    const operator = OPERATORS[name] ?? (isOpen ? 'StringLike' : 'StringEquals');
     const value = first.replace(OPEN, '*');
     const condition = readCondition(operator, name, [value, ...others], { variables: true });
     const isMet = (call: PlannedCall): boolean =>

@@ -15,6 +15,8 @@ const APP = `arn:aws:iam::${ACCOUNT}:role/app`;
 const QUEUE = `arn:aws:sqs:${REGION}:${ACCOUNT}:orders`;
 const TOPIC = `arn:aws:sns:${REGION}:${ACCOUNT}:news`;
 const RULE = `arn:aws:events:${REGION}:${ACCOUNT}:rule/`;
+const SECRET = `arn:aws:secretsmanager:${REGION}:${ACCOUNT}:secret:`;
+const TABLE = `arn:aws:dynamodb:${REGION}:${ACCOUNT}:table/orders`;
 const QUEUE_KEY = 'kms:EncryptionContext:aws:sqs:arn';
 const SCALING = 'role/aws-service-role/autoscaling.amazonaws.com/AWSServiceRoleForAutoScaling';
 
@@ -134,6 +136,8 @@ test.each<[string, object, object[], string?]>([
   ],
   ['unknown', { ...TO_TOPIC, source: `${RULE}nightly` }, byEvents(OF_ACCOUNT), 'SourceAccount'],
   ['works', { ...TO_TOPIC, source: `${RULE}bus/nightly` }, byEvents(OF_ACCOUNT)],
+  ['unknown', TO_QUEUE, bySns(when('StringEquals', 'aws:SourceOrgID', 'o-a1b2c3d4e5')), 'OrgID'],
+  ['unknown', { use: 'sqs.receive' }, byApp(when('StringLike', 'aws:PrincipalOrgID', 'o-*'))],
   ['works', { use: 'ebs.launch' }, without('kms:Decrypt')],
   ['unknown', { use: 'ebs.launch' }, without('kms:ReEncrypt*')],
   ['fails', { use: 'ebs.launch-encrypted' }, without('kms:ReEncrypt*')],
@@ -195,7 +199,35 @@ test('an AWS managed key is not created, and its policy gets no advice', async (
   expect((await ask({ use: 'sqs.send', principal: APP, key })).answer).toBe('works');
   const { answer, fixes } = await ask({ ...TO_QUEUE, key });
   expect([answer, fixes]).toMatchObject(['fails', [{ statements: [] }]]);
+  const resource = QUEUE.replace(ACCOUNT, OTHER_ACCOUNT);
+  expect((await ask({ use: 'sqs.send', principal: APP, key, resource })).answer).toBe('fails');
   expect((await at.call('ListKeys', {})).Keys).toEqual([]);
+});
+
+test("a policy file is not taken for that of a foreign caller's own key", async () => {
+  const keyPolicy = withRoot([allow({ AWS: `arn:aws:iam::${OTHER_ACCOUNT}:${SCALING}` })]);
+  const principal = OTHER_ROOT.principal.arn;
+  const { answer, fixes } = await ask({
+    use: 'ebs.launch',
+    by: 'autoscaling',
+    principal,
+    keyPolicy,
+  });
+  expect([answer, fixes]).toMatchObject(['fails', [{ grant: expect.any(Object) }]]);
+  const shared = withRoot([allow({ AWS: '999999999999' })], OTHER_ROOT);
+  await expect(ask({ ...TO_QUEUE, keyPolicy: shared })).rejects.toThrow('Several accounts');
+});
+
+test('a grant that cannot cover a call leaves no doubt, and the advice limits CreateGrant', async () => {
+  const key = await createKey();
+  const Operations = ['CreateGrant', 'Encrypt'];
+  await at.call('CreateGrant', { KeyId: key, GranteePrincipal: APP, Operations });
+  const { answer, fixes } = await ask({ use: 'ebs.attach', principal: APP, key });
+  const Condition = { BoolIfExists: { 'kms:GrantIsForAWSResource': 'true' } };
+  expect([answer, fixes]).toMatchObject([
+    'fails',
+    [{ statements: [{ statement: { Condition } }] }],
+  ]);
 });
 
 test('no statement is advised against a Deny', async () => {
@@ -225,6 +257,9 @@ test.each([
   [{ use: 'sqs.send', principal: 'sns.amazonaws.com' }, 'with --by'],
   [{ ...TO_QUEUE, resource: TOPIC }, '--resource must be an ARN such as arn:aws:sqs:'],
   [{ ...TO_QUEUE, source: `${TOPIC}*` }, '--source must be an ARN'],
+  [{ use: 'secret.read', principal: APP, resource: `${SECRET}db` }, 'six random characters'],
+  [{ use: 'dynamodb.use', principal: APP, resource: `${TABLE}/index/i` }, 'without an index'],
+  [{ ...TO_QUEUE, conditions: { 'aws:SourceVpcee': ['x'] } }, 'the nearest is aws:SourceVpce'],
   [{ ...TO_QUEUE, key: undefined }, 'Name a key'],
 ])('%j is refused', async (question, message) => {
   await expect(ask({ key: await createKey(), ...question })).rejects.toThrow(message);
