@@ -3,6 +3,7 @@ import { rmSync, writeSync } from 'node:fs';
 import { systemClock } from '../core/clock.js';
 import { isKeyspanError, KeyspanError } from '../core/errors.js';
 import { FaultRules } from '../core/faults/fault-rules.js';
+import { isForClient } from '../protocol/fault-names.js';
 import { LIMITS } from '../core/limits.js';
 import { readPasswordCost } from '../core/cryptography/password-cost.js';
 import { reportRefusedConnections } from '../core/network/refused-connections.js';
@@ -212,7 +213,7 @@ function exitAfter(ms: number, waited: number, spentMs = 0): void {
 
 function createFaultRules(settings: Launch): FaultRules | undefined {
   if (!settings.faults) return undefined;
-  const faults = new FaultRules();
+  const faults = new FaultRules(isForClient);
   for (const rule of settings.faults) faults.add(rule);
   return faults;
 }

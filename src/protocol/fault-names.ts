@@ -1,6 +1,6 @@
 import { KeyspanError } from '../core/errors.js';
 import { findSimilarName } from '../core/text/similar-name.js';
-import { HSM_OPERATIONS } from './hsm/frames.js';
+import { HSM_OPERATIONS, type HsmOperation } from './hsm/frames.js';
 import { hasNamedMechanism } from './hsm/signature-frames.js';
 import { involvesRsa } from './hsm/vault-frames.js';
 
@@ -15,6 +15,19 @@ const FAULT_OPERATIONS: readonly string[] = [
   ...Object.keys(HSM_OPERATIONS).filter((name) => name !== 'sign' && name !== 'verify'),
   ...'key-sign key-verify p11-sign p11-verify reencrypt-any'.split(' '),
 ];
+
+/** The daemon sends these by itself too, to copy keys and to keep its sessions. */
+const ALSO_UPKEEP: ReadonlySet<string> = new Set(['insert', 'extract', 'object-find', 'logout']);
+/** The daemon sends these as the appliance user, but only for an application. */
+const RELAYED = /^(?:directory-|partition-(?:call|upload|download|direct)$)/;
+
+/** Whether an HSM gets an operation, as faults name it, only because a client has asked. */
+export function isForClient(name: string): boolean {
+  if (RELAYED.test(name) || !Object.hasOwn(HSM_OPERATIONS, name)) return true;
+  const { roles } = HSM_OPERATIONS[name as HsmOperation];
+  const needsUser = roles !== 'anyone' && roles.some((role) => role !== 'appliance-user');
+  return needsUser && !ALSO_UPKEEP.has(name);
+}
 
 /** The steps of the daemon's work after which faults can be injected. */
 export const STEPS = [

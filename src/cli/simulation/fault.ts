@@ -36,7 +36,7 @@ export function define(program: Command): void {
     .addOption(clusterOption().conflicts(['call', 'action']))
     .option(
       '--operation <name>',
-      'with --hsm: the internal operation to hit, such as `encrypt`; by default any',
+      'with --hsm: the internal operation to hit, such as `encrypt`; by default any client work',
     )
     .addOption(
       new Option(

@@ -53,15 +53,18 @@ const toListed = <Action>({ rule, ...counts }: Armed<Action>): Listed<Action> =>
   ...counts,
 });
 
-const matches = (pattern: string, operation: string): boolean =>
-  pattern.endsWith('*') ? operation.startsWith(pattern.slice(0, -1)) : pattern === operation;
-
 /** The faults of one process. This class only matches and counts; the caller carries them out. */
 export class FaultRules<Action = FaultAction> {
   #armed: Armed<Action>[] = [];
   /** the latest of the rules that are used up */
   #spent: Armed<Action>[] = [];
   #nextId = 1;
+  readonly #isForClient: (operation: string) => boolean;
+
+  /** @param isForClient whether `*` matches an operation. The others must be named */
+  constructor(isForClient = (_operation: string): boolean => true) {
+    this.#isForClient = isForClient;
+  }
 
   add(rule: FaultRule<Action>): number {
     const id = this.#nextId;
@@ -92,7 +95,7 @@ export class FaultRules<Action = FaultAction> {
   /** Whether `takeRule` would return a rule for this operation. */
   isDue(operation: string): boolean {
     return this.#armed.some(
-      ({ rule, seen }) => matches(rule.operation, operation) && seen + 1 >= rule.nth,
+      ({ rule, seen }) => this.#matches(rule.operation, operation) && seen + 1 >= rule.nth,
     );
   }
 
@@ -122,7 +125,7 @@ export class FaultRules<Action = FaultAction> {
     for (const armed of this.#armed) {
       const { rule } = armed;
       if (when !== undefined && rule.when !== when) continue;
-      if (!matches(rule.operation, operation)) continue;
+      if (!this.#matches(rule.operation, operation)) continue;
       armed.seen += 1;
       if (armed.seen >= rule.nth) match ??= armed;
     }
@@ -135,5 +138,10 @@ export class FaultRules<Action = FaultAction> {
       this.#spent = [...this.#spent, match].slice(-LIMITS.faults_max);
     }
     return toListed(match);
+  }
+
+  #matches(pattern: string, operation: string): boolean {
+    if (!pattern.endsWith('*')) return pattern === operation;
+    return operation.startsWith(pattern.slice(0, -1)) && this.#isForClient(operation);
   }
 }
