@@ -180,7 +180,8 @@ export const ERRORS = {
   StoreUnavailable: 'etcd did not answer within the deadline; nothing was changed',
   StoreVersion: 'the store was written by a newer version of Keyspan',
   // the installation
-  KeyspanAccountBypassed: 'a test has an account of its own, but ran in the shared one',
+  KeyspanAccountBypassed:
+    'a test ran in the account of an ended test, or in the shared one instead of its own',
   KeyspanBackupRefused: 'the backup is truncated, altered, or encrypted with another key',
   KeyspanConfig: 'the configuration or the home cannot be used',
   KeyspanConnection: 'the connection failed or was lost',

@@ -7,10 +7,19 @@ const REMEDY =
   "Remove the suite's own credentials, and create clients after the account and with its " +
   'credentials. For moto\'s mock_aws, pass config={"core": {"mock_credentials": False}}.';
 
+const OF_CACHED_CLIENT =
+  "A cached client acts in that test's account, so create it again for each test. To share an " +
+  'account on purpose, create it in a fixture or a hook that outlasts the tests.';
+
 const ON_PURPOSE = "To use the shared account too, take the kit's credentials for it.";
 
 export function describeStray(stray: StrayRequest, test: string): string {
-  const { action, accessKeyId, account, isVerified, isCertain } = stray;
+  const { action, accessKeyId, account, isVerified, isCertain, endedTest } = stray;
+  if (endedTest !== undefined) {
+    const sender = isCertain ? line`${test}` : line`Warning: ${test} or a parallel test`;
+    const key = line`the access key of ${endedTest}, which has ended`;
+    return `${sender} sent ${action} with ${key}. ${OF_CACHED_CLIENT}`;
+  }
   const subject = isCertain
     ? line`${test} has an empty account of its own, but`
     : line`Warning: no request has used the empty account of ${test}, and it or a parallel test`;

@@ -60,7 +60,6 @@ export class TestScope {
   #claim: Promise<{ othersWait: boolean }> | undefined;
   /** the claim's wait, which runs on the test's own time */
   readonly #turn: Turn;
-  #hasAccount = false;
   #hasEnded = false;
 
   private constructor(home: Home, runner: Runner, id: number, test: NamedTest) {
@@ -140,7 +139,6 @@ export class TestScope {
 
   async addAccount(account: string): Promise<void> {
     await callOperator(this.#home, 'TestAccount', { id: this.id, account });
-    this.#hasAccount = true;
   }
 
   /**
@@ -166,8 +164,7 @@ export class TestScope {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     const errors: unknown[] = [];
-    if (passed && this.#hasAccount)
-      await this.#requireOwnAccount().catch((error: unknown) => errors.push(error));
+    if (passed) await this.#requireOwnAccount().catch((error: unknown) => errors.push(error));
     if (passed)
       await this.requiredFaults.requireFired().catch((error: unknown) => errors.push(error));
     const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });

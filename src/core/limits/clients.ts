@@ -105,6 +105,8 @@ export const CLIENT_LIMITS = {
   test_failed_logins_max: 100,
   /** the refusals of a test's further accounts are also reported to parallel tests */
   test_accounts_max: 100,
+  /** the accounts of ended tests that are remembered, to notice a cached client */
+  ended_accounts_max: 10_000,
   /** what another worker can undo for a test whose worker has died */
   test_undo_steps_max: 1_000,
   /** recent requests whose connection is kept, to find the worker that has sent one */

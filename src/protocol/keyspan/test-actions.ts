@@ -123,6 +123,8 @@ export interface StrayRequest {
   readonly isVerified: boolean;
   /** false if another test may have sent it */
   readonly isCertain: boolean;
+  /** the test whose own account it has used, if that test has ended */
+  readonly endedTest?: string | undefined;
 }
 
 /** A process that runs tests, or one of its threads if the runner's workers are threads. */

@@ -349,7 +349,9 @@ export class RunningTests implements RestoreGuard {
 
   #forget(id: number): void {
     this.#release(id);
-    for (const account of this.#tests.get(id)?.accounts ?? []) this.#idleAccounts.delete(account);
+    const test = this.#tests.get(id);
+    if (test) this.#strays.noteEnd(test);
+    for (const account of test?.accounts ?? []) this.#idleAccounts.delete(account);
     this.#tests.delete(id);
   }
 

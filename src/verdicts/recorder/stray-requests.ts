@@ -5,8 +5,11 @@ import type { ApiCallEvent } from '../../audit/api-call.js';
 import { KNOWN_ACCESS_KEY } from '../../auth/callers/access-keys.js';
 import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import { openSocketLookup } from '../../auth/client-end.js';
+import { parseArn } from '../../core/arn.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
 import { isTestAccountKeyId } from '../../core/ids.js';
+import { LIMITS } from '../../core/limits.js';
+import { BoundedMap } from '../../core/memo.js';
 import {
   isSameWorker,
   readWorkerTag,
@@ -20,6 +23,7 @@ import { findSocketOwner } from './socket-owner.js';
 interface Test extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
+  readonly isSetUp?: boolean | undefined;
   readonly accounts: ReadonlySet<string>;
   /** the one among them that the worker's variables name */
   readonly defaultAccount?: string | undefined;
@@ -27,7 +31,10 @@ interface Test extends Worker {
   readonly otherPids: ReadonlySet<number>;
 }
 
-export type AnsweredRequest = Pick<ApiCallEvent, 'requestId' | 'service' | 'action' | 'caller'>;
+export type AnsweredRequest = Pick<
+  ApiCallEvent,
+  'requestId' | 'service' | 'action' | 'caller' | 'params' | 'resource' | 'key'
+>;
 
 interface Suspects {
   readonly tests: readonly Test[];
@@ -39,19 +46,32 @@ interface Suspects {
 export class StrayRequests {
   /** the most telling request of each test */
   readonly #strays = new WeakMap<Test, StrayRequest>();
-  readonly #idle: ReadonlySet<string>;
+  readonly #idle: Set<string>;
+  /** the names of ended tests, by their own accounts */
+  readonly #ended = new BoundedMap<string>(LIMITS.ended_accounts_max);
 
-  /** @param idle the accounts that have sent no request so far */
-  constructor(idle: ReadonlySet<string>) {
+  /** @param idle the accounts of running tests that no request has used or named so far */
+  constructor(idle: Set<string>) {
     this.#idle = idle;
+  }
+
+  /** The accounts of a group or a set-up have a wider scope, and later tests may use them. */
+  noteEnd({ name, accounts, isGroup, isSetUp }: Test): void {
+    if (!isGroup && !isSetUp) for (const account of accounts) this.#ended.set(account, name);
   }
 
   note(request: AnsweredRequest, socket: ClientSocket, running: readonly Test[]): void {
     const { principal, credentials, origin } = request.caller;
     const id = credentials?.accessKeyId;
     const isVerified = credentials?.isUnverified !== true;
-    if (isVerified && id !== KNOWN_ACCESS_KEY.accessKeyId && !isTestAccountKeyId(id ?? '')) return;
+    const isOfTest = isVerified && isTestAccountKeyId(id ?? '');
+    const endedTest = isOfTest ? this.#ended.get(principal.account) : undefined;
+    if (isVerified && id !== KNOWN_ACCESS_KEY.accessKeyId && endedTest === undefined) {
+      if (this.#idle.size > 0) this.#noteNamed(request, running);
+      return;
+    }
     const isAffected = (test: Test): boolean => {
+      if (endedTest !== undefined) return true;
       // a valid key is a mistake only where the variables have another, which no client has used
       if (isVerified) return this.#idle.has(test.defaultAccount ?? '');
       if (test.accounts.size > 0) return true;
@@ -61,21 +81,37 @@ export class StrayRequests {
     if (!running.some(isAffected)) return;
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
+    if (this.#noteNamed(request, running)) return;
     const accessKeyId = id === undefined || id === UNSIGNED ? undefined : discloseAccessKeyId(id);
     const action = `${request.service}:${request.action}`;
     const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);
     for (const test of tests) {
       const isCertain = isWorkerKnown && tests.every((other) => runsWith(test, other));
-      const stray = { action, accessKeyId, account: principal.account, isVerified, isCertain };
+      const { account } = principal;
+      const stray = { action, accessKeyId, account, isVerified, isCertain, endedTest };
       const known = this.#strays.get(test);
       if (isAffected(test) && (!known || rank(stray) > rank(known))) this.#strays.set(test, stray);
     }
   }
 
   find(test: Test): StrayRequest | undefined {
-    const stray = test.accounts.size > 0 ? this.#strays.get(test) : undefined;
-    if (!stray || isProof(stray)) return stray;
-    return test.accounts.isSubsetOf(this.#idle) ? stray : undefined;
+    const stray = this.#strays.get(test);
+    if (stray?.endedTest !== undefined) return stray;
+    if (!stray || test.accounts.size === 0) return undefined;
+    return isProof(stray) || test.accounts.isSubsetOf(this.#idle) ? stray : undefined;
+  }
+
+  /**
+   * A request for a resource of a test's account tests that account, whoever sends it.
+   * @returns whether it names one
+   */
+  #noteNamed({ params = {}, resource, key }: AnsweredRequest, running: readonly Test[]): boolean {
+    const named = [resource, key, ...Object.values(params)]
+      .map((value) => (typeof value === 'string' ? parseArn(value)?.account : undefined))
+      .filter((account) => account !== undefined)
+      .filter((account) => running.some(({ accounts }) => accounts.has(account)));
+    for (const account of named) this.#idle.delete(account);
+    return named.length > 0;
   }
 }
 
@@ -83,7 +119,11 @@ export class StrayRequests {
 const isProof = ({ isCertain, isVerified, accessKeyId }: StrayRequest): boolean =>
   isCertain && !isVerified && accessKeyId !== KNOWN_ACCESS_KEY.accessKeyId;
 
-const rank = (stray: StrayRequest): number => Number(stray.isCertain) + Number(isProof(stray));
+/** An ended test's key is reported whatever else the test does, and so must not be displaced. */
+function rank(stray: StrayRequest): number {
+  if (stray.endedTest !== undefined) return stray.isCertain ? 4 : 2;
+  return isProof(stray) ? 3 : Number(stray.isCertain);
+}
 
 /** Go names a subtest after its parent, whose account it may use. */
 const isInside = (test: Test, outer: Test): boolean => test.name.startsWith(`${outer.name}/`);

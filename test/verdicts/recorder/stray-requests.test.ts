@@ -9,6 +9,9 @@ import { RunningTests } from '../../../src/verdicts/recorder/running-tests.js';
 
 const SHARED = '123456789012';
 const OWN = '111122223333';
+const ENDED = '444455556666';
+const OF_SET_UP = '555555555555';
+const OF_GROUP = '666666666666';
 
 const server = createServer();
 let child: ReturnType<typeof spawn>;
@@ -33,6 +36,7 @@ interface Sent {
   /** whether the system does not name its process */
   readonly isRemote?: boolean;
   readonly thread?: number;
+  readonly params?: object;
   /** whether a fixture sends it before the test has its account */
   readonly isEarly?: boolean;
 }
@@ -42,10 +46,20 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
   const tests = new RunningTests();
   const handlers = tests.handlers();
   const common = { name: 'a', pid: child.pid, owner: process.pid, isGroup: false };
+  for (const [account, kind] of [
+    [ENDED, {}],
+    [OF_SET_UP, { isSetUp: true }],
+    [OF_GROUP, { isGroup: true }],
+  ]) {
+    const earlier = await handlers.TestBegin({ ...common, ...kind, name: 'earlier' });
+    await handlers.TestAccount({ ...earlier, account });
+    await handlers.TestEnd(earlier);
+  }
   const own = await handlers.TestBegin({ ...common, ...workers[0] });
   for (const other of workers.slice(1))
     await handlers.TestBegin({ ...common, name: 'b', ...other });
-  const send = ({ key = 'testing', account = SHARED, isVerified, isRemote, thread }: Sent) => {
+  const send = ({ key = 'testing', account = SHARED, isVerified, isRemote, ...sent }: Sent) => {
+    const { thread, params } = sent;
     tests.noteArrival('id', isRemote ? {} : local);
     const caller = {
       principal: parsePrincipal(`arn:aws:iam::${account}:root`),
@@ -53,7 +67,7 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
       credentials: { accessKeyId: key, isUnverified: !isVerified },
       origin: { userAgent: thread && `app/${formatWorkerTag({ pid: child.pid, thread })}` },
     };
-    tests.noteRequest({ requestId: 'id', service: 'kms', action: 'Encrypt', caller });
+    tests.noteRequest({ requestId: 'id', service: 'kms', action: 'Encrypt', caller, params });
   };
   requests.filter(({ isEarly }) => isEarly).forEach(send);
   if (!('lacksAccount' in workers[0])) await handlers.TestAccount({ ...own, account: OWN });
@@ -67,7 +81,10 @@ async function judge(workers: readonly object[], requests: readonly Sent[]): Pro
 const IN_ACCOUNT = { account: OWN, isVerified: true };
 const BUILT_IN = { key: 'test' };
 const VALID = { key: 'test', isVerified: true };
-const EARLIER = { key: 'AKIAKSPNAAAAAAAAAAAA', account: '444455556666', isVerified: true };
+const EARLIER = { key: 'AKIAKSPNAAAAAAAAAAAA', account: ENDED, isVerified: true };
+const naming = (account: string) => ({
+  params: { KeyId: `arn:aws:kms:us-east-1:${account}:alias/a` },
+});
 const IN_VARIABLES = { hasDefault: true };
 const REMOTE = { isRemote: true };
 const EARLY = { isEarly: true };
@@ -85,7 +102,21 @@ test.for([
   ['the valid built-in key', 'passes', [{}], [VALID]],
   ['the valid built-in key instead of its variables', 'fails', [IN_VARIABLES], [VALID]],
   ["an earlier test's key instead of its variables", 'fails', [IN_VARIABLES], [EARLIER]],
-  ['a valid key beside its variables', 'passes', [IN_VARIABLES], [VALID, EARLIER, IN_ACCOUNT]],
+  ['a valid key beside its variables', 'passes', [IN_VARIABLES], [VALID, IN_ACCOUNT]],
+  ["an earlier test's key after its own", 'fails', [IN_VARIABLES], [IN_ACCOUNT, EARLIER, VALID]],
+  ["an earlier test's key and no variables", 'fails', [{}], [EARLIER]],
+  ["an earlier test's key in a concurrent test", 'warns', [{}, {}], [EARLIER, IN_ACCOUNT]],
+  ["an earlier test's key in another worker", 'passes', [ELSEWHERE, {}], [EARLIER]],
+  ["a set-up's account", 'passes', [IN_VARIABLES], [{ ...EARLIER, account: OF_SET_UP }]],
+  ["a group's account", 'passes', [IN_VARIABLES], [{ ...EARLIER, account: OF_GROUP }]],
+  ["a session's account", 'passes', [IN_VARIABLES], [{ ...EARLIER, account: '777777777777' }]],
+  [
+    'the built-in key on its own key',
+    'passes',
+    [IN_VARIABLES],
+    [VALID, { ...VALID, ...naming(OWN) }],
+  ],
+  ['the built-in key on a shared key', 'fails', [IN_VARIABLES], [{ ...VALID, ...naming(SHARED) }]],
   ["a user's key instead of its variables", 'passes', [IN_VARIABLES], [{ isVerified: true }]],
   ["another worker's valid key", 'passes', [{ ...IN_VARIABLES, ...ELSEWHERE }, {}], [VALID]],
   ['only the built-in key', 'fails', [{}], [BUILT_IN]],
@@ -110,4 +141,8 @@ test.for([
 
 test('a test without an account may use a made-up key', async () => {
   expect(await judge([{ lacksAccount: true }], [EARLY, {}])).toBe('passes');
+});
+
+test("a test without an account must not use an ended test's key either", async () => {
+  expect(await judge([{ lacksAccount: true }], [EARLIER])).toBe('fails');
 });
