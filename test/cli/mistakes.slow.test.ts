@@ -75,7 +75,7 @@ describe('a file name in place of its content', () => {
 
 test.each([
   ['DescribeKey', { KeyId: 'app' }, "Invalid keyId 'app'", 'alias/NAME'],
-  ['CreateKey', { Policy: '{\n"a" 1}' }, 'Syntax errors in policy.', 'line 2, column'],
+  ['CreateKey', { Policy: '{\n"a" 1}' }, 'MalformedPolicyDocument', 'line 2, column'],
 ])("%s keeps AWS's message, and its audit record says more", async (action, body, said, more) => {
   const answer = await send(action, body);
   expect([answer.includes(said), answer.includes(more)]).toEqual([true, false]);
