@@ -171,4 +171,4 @@ export function exampleRequest(
 
 /** Matches the error of an example that was authorized, but needs another kind of key or vault. */
 export const WRONG_KEY_KIND =
-  /UnsupportedOperationException"|Exception.* (?:is not valid for|is not a multi-region|do not support this)/;
+  /Exception.* (?:is not valid for|is not a multi-region|do not support this)/;
