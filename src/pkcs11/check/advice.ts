@@ -116,7 +116,11 @@ export function adviseOnDataSize(
 
 const CALLS: { readonly [N in P11CallName]?: Detail } = {
   C_SetPIN: portable('Change passwords with cloudhsm-cli user change-password.'),
-  C_CopyObject: portable('Create the object with its final attributes, or wrap and unwrap it.'),
+  C_CopyObject: portable(
+    'Create the object with its final attributes, or wrap and unwrap it. ' +
+      "With OpenSSL's pkcs11 provider, set pkcs11-module-cache-keys = false in the provider's " +
+      'section of your OpenSSL configuration.',
+  ),
   C_GetObjectSize: portable('Read the lengths of the attributes with C_GetAttributeValue.'),
   C_DigestKey: portable('Identify the key by CKA_CHECK_VALUE, or by a MAC of fixed data.'),
   C_LoginUser: portable('Use C_Login with the PIN user:password.'),

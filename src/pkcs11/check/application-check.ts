@@ -49,7 +49,7 @@ interface CheckOptions {
   readonly history: ObjectHistory;
   /** saves comparing each search with the known keys, which never finds a refusal */
   readonly skipsSearchResults?: boolean;
-  /** for a forked child that still has its parent's state */
+  /** for a watched program's forked child that still has its parent's state */
   readonly fork: { readonly parent: ApplicationCheck | undefined; readonly at: number } | undefined;
 }
 
@@ -80,7 +80,7 @@ export class ApplicationCheck {
     this.#objects = new KnownObjects(history);
     this.#counts = history.counts;
     if (fork?.parent) this.#objects.inherit(fork.parent.#objects, fork.at);
-    this.#sessions = new SessionCheck({ isChild: fork !== undefined });
+    this.#sessions = new SessionCheck({ isWatchedChild: fork !== undefined });
     this.#operations = new OperationCheck(this.rules);
   }
 
@@ -109,15 +109,17 @@ export class ApplicationCheck {
     const { args } = request;
     if (this.#logins.isRepeatedLogout(finished)) return [[{ rule: 'logout-without-login' }]];
     if (CALLS_WITHOUT_SESSION.has(call)) return [];
-    const session = findSession(application, args[0] as number);
+    const handle = args[0] as number;
+    const session = findSession(application, handle);
     if (call === 'C_Login') {
       const [, user, pin] = args as [number, number, Uint8Array | null];
       return [this.rules.find(LOGIN_DETECTORS, { label: session?.label, user, pin })];
     }
     const lacksLogin = result.values !== undefined && session?.hasUser === false;
+    const hasParentsLogin = session?.hasParentsLogin === true || this.#sessions.hasParentsLogin(handle);
     return [
       lacksLogin ? checkWithoutLogin(call, args) : [],
-      session?.hasParentsLogin && needsLogin(call) ? [{ rule: 'fork-login' }] : [],
+      hasParentsLogin && needsLogin(call) ? [{ rule: 'fork-login' }] : [],
       ...this.#checkArguments(call, finished, { lacksLogin }),
     ];
   }

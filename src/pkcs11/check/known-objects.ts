@@ -19,6 +19,7 @@ import {
 } from './caller.js';
 import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-rules.js';
 import { describeKey, type SearchableKey } from './search-rules.js';
+import { SessionKeyOwners } from './session-key-owners.js';
 import type { CheckedCreation } from './template-rules.js';
 import { nameTokenKey, TokenKeys, type SharedKeys } from './token-keys.js';
 import { ObjectCounts } from './object-counts.js';
@@ -50,6 +51,7 @@ interface Origin {
 export class ObjectHistory {
   readonly tokenKeys: TokenKeys;
   readonly counts = new ObjectCounts();
+  readonly sessionKeys = new SessionKeyOwners();
   unknownObjects = 0;
   unwrappedKeys = 0;
 
@@ -57,6 +59,8 @@ export class ObjectHistory {
     this.tokenKeys = new TokenKeys(shared);
   }
 }
+
+const INHERITED_KEY: Breach = { rule: 'fork-session-key' };
 
 type Judge = (object: KnownObject | undefined) => readonly Breach[];
 
@@ -108,6 +112,7 @@ export class KnownObjects {
       const key = template.value(CKA.TOKEN) === true ? { token, class: of, template } : undefined;
       if (key) isIdTaken ||= this.#history.tokenKeys.isIdTaken(key);
       if (key) this.#history.tokenKeys.add(key, flags, searchable);
+      else this.#history.sessionKeys.add(application, handles[i] as number);
       const origin = { token, session, at: application.life?.records ?? 0, searchable };
       const name = key && nameTokenKey(key);
       this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped, name, origin });
@@ -134,6 +139,7 @@ export class KnownObjects {
     const known = this.#objects.get(String(object));
     if (known && !known.isUnwrapped) return [...checkInheritance(known), ...judge(known)];
     const { application, request, result } = finished;
+    if (this.#history.sessionKeys.isInherited(application, object)) return [INHERITED_KEY];
     const token = findToken(finished);
     const learn = (attributes: Attributes): Breach[] => {
       const read = attributes && attempt(() => this.#identify(attributes, token, known));
@@ -166,8 +172,9 @@ export class KnownObjects {
   /** Takes note of a C_DestroyObject. */
   destroy(finished: FinishedCall): Breach[] {
     const { application, request, result } = finished;
-    if (!result.values) return [];
     const [session, object] = request.args as [number, number];
+    if (this.#history.sessionKeys.isInherited(application, object)) return [INHERITED_KEY];
+    if (!result.values) return [];
     const known = this.#objects.get(String(object));
     if (known?.origin) known.origin.isGone = true;
     if (!known || known.name !== undefined) this.#history.counts.remove(finished, known?.class);
@@ -219,4 +226,4 @@ export class KnownObjects {
 }
 
 const checkInheritance = ({ name, origin }: KnownObject): Breach[] =>
-  origin?.isInherited && name === undefined ? [{ rule: 'fork-session-key' }] : [];
+  origin?.isInherited && name === undefined ? [INHERITED_KEY] : [];

@@ -216,7 +216,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
   }
 
   #observe(record: CallRecord): void {
-    const { request, rv, values } = record;
+    const { request, rv, values, sessionNotes } = record;
     const question = record.question ? this.#questions.get(String(record.question)) : undefined;
     if (question) this.#questions.delete(String(record.question));
     else this.#countForDrill(record);
@@ -228,7 +228,8 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
       this.life.ownLogins.add(record.slot);
     const result = values ? { values } : { error: question?.error ?? this.#explain(record) };
     const { call, id, args, refusal } = request;
-    const observed = { call, id, args, refusal, rv, fault: question?.fault, hsmCall: undefined };
+    const fault = question?.fault;
+    const observed = { call, id, args, refusal, rv, fault, sessionNotes, hsmCall: undefined };
     this.#parts.tracer.observe(this, observed, result);
     if (MANAGEMENT.has(call as P11CallName)) this.#audit(record);
     this.#record = undefined;

@@ -38,6 +38,8 @@ export interface CallRecord {
   /** the slot of its session */
   readonly slot: number;
   readonly failure: FailureContext | undefined;
+  /** see `SESSION_NOTE` */
+  readonly sessionNotes: number;
 }
 
 /** A moment in a program's life. */
@@ -93,7 +95,8 @@ export function readRecord(reader: P11Reader): CallRecord {
   const refusal = extent === RECORD.BARE ? rv : undefined;
   const request = { call: known.name, id: known.id, args, refusal };
   const values = extent === RECORD.WITH_RESULTS ? readResults(reader, known, rv) : undefined;
-  return { request, rv, values, question, slot, failure };
+  const sessionNotes = known.name === 'C_OpenSession' && reader.left > 0 ? reader.u32() : 0;
+  return { request, rv, values, question, slot, failure, sessionNotes };
 }
 
 function readFailure(reader: P11Reader): FailureContext {

@@ -398,6 +398,19 @@ export const UNCERTAIN_RULES = {
     reason: "Keyspan reopens the session in the child process, but AWS's library may not",
     advice: 'In the child, call C_Initialize and open a new session.',
   },
+  'session-callback': {
+    kind: 'call',
+    clients: LIBRARY,
+    outcome: 'uncertain',
+    title: 'a callback or its argument in C_OpenSession',
+    problem: 'CloudHSM may refuse to open a session with a callback',
+    reason: "in 2024, AWS's library returned CKR_ARGUMENTS_BAD for a session with a callback",
+    advice:
+      "Pass NULL for both pApplication and Notify. With OpenSSL's pkcs11 provider, set " +
+      "pkcs11-module-quirks = no-session-callbacks in the provider's section of your OpenSSL " +
+      'configuration. If it has other quirks, add this one to their line, after a space.',
+    source: 'issue 342 of `openssl-projects/pkcs11-provider` on GitHub',
+  },
   'finalized-handle': {
     kind: 'call',
     clients: LIBRARY,

@@ -18,6 +18,7 @@ bool is_initialized;
 static CK_RV open_remote(struct connection *connection, const struct session *session,
                          CK_ULONG *remote) {
   struct request open = {.id = CALL_C_OpenSession, .operation = NO_OPERATION};
+  open.notes = session_get_notes(session);
   open.values.format = &CALL_FORMATS[open.id];
   open.values.arguments[0].number = session->slot;
   open.values.arguments[1].number = session->flags;

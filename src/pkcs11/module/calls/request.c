@@ -15,17 +15,20 @@ CK_RV request_put(struct buffer *to, const struct request *request, uint32_t cod
   if (format->in_session) values.arguments[0].number = remote;
   to->keeps_mistakes = request->is_strict;
   put_u32(to, code);
-  put_u32(to, is_quiet ? 1 : 0);
+  put_u32(to, 0);
   put_u32(to, 0);
   if (is_quiet) put_u8(to, QUIET);
+  else if (request->notes != 0) put_u32(to, request->notes);
   size_t body = to->length;
   put_u32(to, request->id);
   put_array(to, format->request, strlen(format->request));
   *reply_max = REPLY_BYTES;
   CK_RV rv = put_arguments(to, &values, reply_max);
   if (*reply_max > BODY_MAX) *reply_max = BODY_MAX;
-  if (rv == CKR_OK) set_u32(to->bytes + 8, (uint32_t)(to->length - body));
-  return rv;
+  if (rv != CKR_OK) return rv;
+  set_u32(to->bytes + 4, (uint32_t)(body - OPTION_OFFSET));
+  set_u32(to->bytes + 8, (uint32_t)(to->length - body));
+  return CKR_OK;
 }
 
 /* Reads the reply. A reply that does not match this call closes the connection. */

@@ -19,6 +19,8 @@ struct request {
   enum operation operation;
   enum part part;
   struct values values;
+  /* for C_OpenSession: the session's NOTE_ bits, which become the message's options */
+  uint32_t notes;
   /* whether it goes to a daemon with the softhsm profile */
   bool is_strict;
   /* whether it was given to a connection, instead of being refused by the module */

@@ -1,10 +1,15 @@
 #include "session.h"
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include "tables.h"
 
 /* The low bits of a handle are the index in the session table. The other bits are a use counter. */
 #define INDEX_BITS 20
 #define FIRST_COUNT 16
+/* A child's `user_connection` for its parent's login, before and after the child's C_Initialize. */
+#define PARENTS_CONNECTION ULONG_MAX
+#define DISOWNED_CONNECTION (ULONG_MAX - 1)
 
 static struct session *sessions;
 static CK_ULONG capacity;
@@ -86,6 +91,7 @@ void session_remove_all(CK_SLOT_ID slot, bool every) {
 
 void session_opened(struct session *session, unsigned long connection, CK_ULONG remote) {
   drop_all(session);
+  session->notes = 0;
   session->is_idle = true;
   session->is_sending = false;
   session->connection = connection;
@@ -101,6 +107,38 @@ void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection)
     /* a logout cancels all operations */
     if (user == 0) drop_all(one);
   }
+}
+
+static bool may_have_operation(const struct session *session) {
+  for (int i = 0; i < OPERATIONS; i++) {
+    if (session->states[i] != IDLE) return true;
+  }
+  return !session->is_idle;
+}
+
+void session_forked(void) {
+  struct session *session;
+  for (CK_ULONG index = 0; (session = session_next(&index)) != NULL;) {
+    session->notes |= NOTE_INHERITED;
+    if (may_have_operation(session)) session->notes |= NOTE_PARENTS_OPERATION;
+    if (session->user != 0 && session->user_connection != DISOWNED_CONNECTION) {
+      session->user_connection = PARENTS_CONNECTION;
+    }
+  }
+}
+
+void session_disown_logins(void) {
+  struct session *session;
+  for (CK_ULONG index = 0; (session = session_next(&index)) != NULL;) {
+    if (session->user_connection == PARENTS_CONNECTION) {
+      session->user_connection = DISOWNED_CONNECTION;
+    }
+  }
+}
+
+uint32_t session_get_notes(const struct session *session) {
+  bool has_parents_login = session->user_connection == PARENTS_CONNECTION;
+  return session->notes | (has_parents_login ? NOTE_PARENTS_LOGIN : 0);
 }
 
 void session_doubt_logins(void) { login_doubts++; }

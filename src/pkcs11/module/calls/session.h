@@ -25,6 +25,8 @@ struct session {
   CK_SESSION_HANDLE handle;
   CK_SLOT_ID slot;
   CK_FLAGS flags;
+  /* NOTE_ bits, which the daemon gets when it next opens the session */
+  uint32_t notes;
   /* the connection on which the daemon knows this session as `remote` */
   unsigned long connection;
   CK_ULONG remote;
@@ -65,6 +67,13 @@ void session_set_login(CK_SLOT_ID slot, CK_ULONG user, unsigned long connection)
 
 /* Whether the session had a login that was lost with its connection. */
 bool session_lost_login(const struct session *session, unsigned long connection);
+
+/* Called in the child process after fork. Notes what it has inherited, for the check. */
+void session_forked(void);
+/* Called when a child calls C_Initialize, by which it shows that it expects no login. */
+void session_disown_logins(void);
+/* The NOTE_ bits to send when the daemon opens the session. */
+uint32_t session_get_notes(const struct session *session);
 
 /* Voids the daemon's confirmations of logins, and counts how often that was done. */
 void session_doubt_logins(void);

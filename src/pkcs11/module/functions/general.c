@@ -21,6 +21,7 @@ static void in_child(void) {
   finalized = UNUSED;
   connection_forked();
   direct_forked();
+  session_forked();
   is_inherited = is_initialized;
   pthread_mutex_unlock(&module_lock);
 }
@@ -57,6 +58,7 @@ CK_RV C_Initialize(CK_VOID_PTR args) {
   /* a child process may or may not call C_Initialize again */
   if (is_initialized && !is_inherited) rv = CKR_CRYPTOKI_ALREADY_INITIALIZED;
   if (IS_BRIDGED && !is_initialized) bridge_configure();
+  if (is_inherited) session_disown_logins();
   is_initialized = true;
   is_inherited = false;
   bool is_first = !has_fork_handlers;

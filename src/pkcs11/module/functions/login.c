@@ -15,11 +15,11 @@ enum { RO_PUBLIC, RO_USER, RW_PUBLIC, RW_USER, RW_SO };
 
 CK_RV C_OpenSession(CK_SLOT_ID slot, CK_FLAGS flags, CK_VOID_PTR application, CK_NOTIFY notify,
                     CK_SESSION_HANDLE *handle) {
-  (void)application;
-  (void)notify;
   if (handle == NULL) return bad_arguments(CALL_C_OpenSession);
   pthread_mutex_lock(&module_lock);
   struct session *session = is_initialized ? session_add(CONVERT_SLOT(slot), flags) : NULL;
+  /* the callback is never called */
+  if (session != NULL && (application != NULL || notify != NULL)) session->notes = NOTE_CALLBACK;
   CK_RV rv = is_initialized ? CKR_HOST_MEMORY : CKR_CRYPTOKI_NOT_INITIALIZED;
   CK_SESSION_HANDLE made = session == NULL ? 0 : session->handle;
   pthread_mutex_unlock(&module_lock);

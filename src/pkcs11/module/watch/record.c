@@ -239,6 +239,8 @@ static void put_record(struct buffer *to, const struct watched_call *call,
   } else if (has_results(call)) {
     put_results(to, call);
   }
+  bool has_callback = call->id == CALL_C_OpenSession && (call->words[2] || call->words[3]);
+  if (has_callback) put_u32(to, NOTE_CALLBACK);
   link_end_message(to, begin);
 }
 
