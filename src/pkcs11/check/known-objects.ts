@@ -139,7 +139,7 @@ export class KnownObjects {
     const known = this.#objects.get(String(object));
     if (known && !known.isUnwrapped) return [...checkInheritance(known), ...judge(known)];
     const { application, request, result } = finished;
-    if (this.#history.sessionKeys.isInherited(application, object)) return [INHERITED_KEY];
+    if (this.#history.sessionKeys.explainsFailure(finished, object)) return [INHERITED_KEY];
     const token = findToken(finished);
     const learn = (attributes: Attributes): Breach[] => {
       const read = attributes && attempt(() => this.#identify(attributes, token, known));
@@ -173,7 +173,7 @@ export class KnownObjects {
   destroy(finished: FinishedCall): Breach[] {
     const { application, request, result } = finished;
     const [session, object] = request.args as [number, number];
-    if (this.#history.sessionKeys.isInherited(application, object)) return [INHERITED_KEY];
+    if (this.#history.sessionKeys.explainsFailure(finished, object)) return [INHERITED_KEY];
     if (!result.values) return [];
     const known = this.#objects.get(String(object));
     if (known?.origin) known.origin.isGone = true;

@@ -2,6 +2,7 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import type { ObservedApplication } from '../observed-application.js';
 import { Application } from '../server/application.js';
+import type { FinishedCall } from '../trace/tracer.js';
 
 /** A handle of a cluster's object is the same in a program and in its forked children. */
 function nameKey(application: ObservedApplication, handle: number): string | undefined {
@@ -18,8 +19,10 @@ export class SessionKeyOwners {
     if (name !== undefined && application.program) this.#pids.set(name, application.program.pid);
   }
 
-  /** Whether another process of the same program has created the key. */
-  isInherited(application: ObservedApplication, handle: number): boolean {
+  /** Whether a call has failed with a key that another process of its program has created. */
+  explainsFailure({ application, result }: FinishedCall, handle: number): boolean {
+    // its owner may have made it a token key since
+    if (result.values) return false;
     const name = nameKey(application, handle);
     const owner = name === undefined ? undefined : this.#pids.get(name);
     return owner !== undefined && owner !== application.program?.pid;

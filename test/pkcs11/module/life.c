@@ -19,6 +19,17 @@ static CK_BYTE data[32000];
 
 static CK_RV open_session(void) { return p11->C_OpenSession(slot, 6, NULL, NULL, &session); }
 
+static CK_RV notify(CK_SESSION_HANDLE from, CK_ULONG event, void *application) {
+  (void)from, (void)event, (void)application;
+  return CKR_OK;
+}
+
+static CK_RV search(void) {
+  CK_ULONG found, count;
+  return p11->C_FindObjectsInit(session, NULL, 0) ||
+         p11->C_FindObjects(session, &found, 1, &count) || p11->C_FindObjectsFinal(session);
+}
+
 static CK_RV log_in(void) {
   CK_RV rv = p11->C_Login(session, 1, (CK_UTF8CHAR *)pin, strlen(pin));
   return rv == ALREADY_LOGGED_IN ? CKR_OK : rv;
@@ -56,6 +67,12 @@ static CK_RV take(const char *step) {
   STEP("start", start());
   STEP("restart", p11->C_Finalize(NULL) || start());
   STEP("open", open_session());
+  STEP("open-with-callback", p11->C_OpenSession(slot, 6, NULL, (CK_NOTIFY)notify, &session));
+  STEP("open-with-argument", p11->C_OpenSession(slot, 6, data, NULL, &session));
+  STEP("initialize", p11->C_Initialize(NULL));
+  STEP("search", search());
+  STEP("destroy", p11->C_DestroyObject(session, key));
+  STEP("exec", execlp("true", "true", NULL));
   STEP("login", log_in());
   STEP("key", generate(CK_FALSE, true));
   STEP("token-key", generate(CK_TRUE, true));
