@@ -116,7 +116,8 @@ export class ApplicationCheck {
       return [this.rules.find(LOGIN_DETECTORS, { label: session?.label, user, pin })];
     }
     const lacksLogin = result.values !== undefined && session?.hasUser === false;
-    const hasParentsLogin = session?.hasParentsLogin === true || this.#sessions.hasParentsLogin(handle);
+    const hasParentsLogin =
+      session?.hasParentsLogin === true || this.#sessions.hasParentsLogin(handle);
     return [
       lacksLogin ? checkWithoutLogin(call, args) : [],
       hasParentsLogin && needsLogin(call) ? [{ rule: 'fork-login' }] : [],

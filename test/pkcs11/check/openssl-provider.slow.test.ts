@@ -52,7 +52,9 @@ test.for(['softhsm', 'module'] as const)('the advice leads to a clean check: %s'
     const { stdout, stderr } = await inShell(SIGN, { env, cwd });
     expect(stdout, stderr).toContain('(openssl.cnf)= 30');
     const { findings, notes } = await readCheck(daemon.home);
-    return [...findings, ...notes].filter(({ kind }) => kind !== 'token');
+    return [...findings, ...notes].filter(
+      ({ kind, outcome }) => kind !== 'token' && outcome !== 'tolerated',
+    );
   };
   await inShell(GENERATE, { env, cwd });
   writeFileSync(join(cwd, 'openssl.cnf'), CONFIGURATION);

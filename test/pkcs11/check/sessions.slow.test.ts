@@ -31,7 +31,7 @@ beforeAll(async () => {
     SoftHSM2: [findModuleLibrary(), '1234'],
   };
   const { variables } = await readVariables(daemon.home);
-  env = { ...process.env, ...variables, ...prepareToken(temporaryDirectory()) };
+  env = { ...process.env, ...variables };
 });
 afterAll(async () => {
   programs[Symbol.dispose]();
@@ -42,7 +42,8 @@ afterAll(async () => {
 async function check(library: Library, steps: string) {
   await startCheck(daemon.home);
   const args = [...words[library], ...steps.split(' ')];
-  const { stdout } = await promisify(execFile)(life, args, { env });
+  const token = library === 'SoftHSM2' ? prepareToken(temporaryDirectory()) : {};
+  const { stdout } = await promisify(execFile)(life, args, { env: { ...env, ...token } });
   const report = await readCheck(daemon.home);
   const [findings, notes] = [report.findings, report.notes].map((list) =>
     list.filter(({ kind }) => kind !== 'token').map(({ rule }) => rule),
