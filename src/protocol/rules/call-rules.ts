@@ -408,7 +408,7 @@ export const UNCERTAIN_RULES = {
     advice:
       "Pass NULL for both pApplication and Notify. With OpenSSL's pkcs11 provider, set " +
       "pkcs11-module-quirks = no-session-callbacks in the provider's section of your OpenSSL " +
-      'configuration. If it has other quirks, add this one to their line, after a space.',
+      'configuration. If that line already exists, add the quirk to it, after a space.',
     source: 'issue 342 of `openssl-projects/pkcs11-provider` on GitHub',
   },
   'finalized-handle': {
