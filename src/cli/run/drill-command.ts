@@ -30,6 +30,7 @@ const RARE_OPTIONS = [
   'severe',
   'call',
   'place',
+  'include-set-up',
   'must-recover',
   'timeout',
   'probes',
@@ -76,6 +77,7 @@ export function define(program: Command): void {
     .addOption(call)
     .addOption(exhaustive.conflicts('maxRuns'))
     .addOption(place.conflicts(['call', 'exhaustive']))
+    .option('--include-set-up', 'spare no call of a set-up or a tear-down')
     .option(
       '--max-runs <n>',
       'make at most this many runs with a failure; 60 by default',
@@ -127,6 +129,7 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
     call: calls,
     exhaustive,
     place: places,
+    includeSetUp,
     strict,
     baseline,
     ...others

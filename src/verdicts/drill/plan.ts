@@ -20,6 +20,8 @@ export interface DrillPlan {
   readonly places?: readonly string[] | undefined;
   /** injects the failures only into these calls */
   readonly calls?: readonly string[] | undefined;
+  /** injects the failures also into the calls of set-up and tear-down that are usually spared */
+  readonly includeSetUp?: boolean | undefined;
   /** also fails a row that shows nothing, a server's lost request, and a partial drill */
   readonly strict?: boolean | undefined;
   /** judges the command as a server's script: the server must recover, but may lose a request */
