@@ -139,7 +139,8 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const probing = { probe, probes, recoverWithin, probeTimeout };
   const rows = { only, maxRuns, calls, exhaustive, places, severe, duration, programs, timeout };
   const output = { all, report, junit };
-  const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
+  const demands = { strict, mustRecover, baseline, expectErrors };
+  const plan = { ...rows, ...probing, ...output, ...demands, includeSetUp };
   const { runDrill } = await import('../../verdicts/drill/drill.js');
   return await runDrill(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }
