@@ -125,9 +125,10 @@ export async function drillSuite(suite: Suite, plan: DrillPlan = {}) {
   const collector = new RowCollector(drill, normal, schedule, coverage);
   await collector.collect();
   if (collector.stopped) throw new Error(collector.stopped);
-  const rows = collector.rows.flatMap(({ failure, place, places, result, violation }) =>
+  const judged = collector.rows;
+  const rows = judged.flatMap(({ failure, place, places, result, violation }) =>
     (places ?? [place]).map((name) => `${failure} at ${name}: ${violation ?? result}`),
   );
   const repeated = collector.subsets?.summary;
-  return { rows: rows.sort(), executions, repeated, coverage: coverage.report };
+  return { rows: rows.sort(), executions, repeated, coverage: coverage.report, judged };
 }

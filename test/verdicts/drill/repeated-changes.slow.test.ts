@@ -48,6 +48,13 @@ test.each([
     undefined,
   ],
   [
+    'a key',
+    'CreateKey',
+    'await retry(() => kms.createKey({}));',
+    warning('CreateKey', 'left a second key'),
+  ],
+  ['a key by the SDK', 'CreateKey', 'await new sdk.KMS({}).createKey({});', undefined],
+  [
     'the steps before the failed one',
     'EnableKey',
     'await retry(async () => { await kms.createKey({}); await kms.enableKey({ KeyId }); });',

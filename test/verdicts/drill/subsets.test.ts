@@ -58,6 +58,35 @@ test('with interleaved workers, a run has the next test of the same worker', asy
   expect(repeated.wholeRuns).toEqual({});
 });
 
+describe('a recovery that changes what another call does', () => {
+  const moving = (scene: Scene) =>
+    encrypting('a')(scene).catch(() => {
+      scene.state.hasMoved = true;
+      return encrypting('a')(scene);
+    });
+  const signing = ({ send }: Scene) => send('Sign', { alias: 's' });
+  const harmed = (scene: Scene) =>
+    scene.state.hasMoved ? Promise.reject(new Error('no such key')) : signing(scene);
+  const plan = { ...REFUSED, calls: ['Encrypt'] };
+
+  test.for([
+    ['fails the row if that call breaks', harmed, 'hidden error'],
+    ['passes if that call still works', signing, 'passed'],
+  ] as const)('%s', async ([, next, result]) => {
+    const tests = { earlier: signing, moving, ...listIdle(3), next, later: signing };
+    const { rows, repeated } = await drillSuite({ tests }, plan);
+    expect(rows).toEqual([`request-refused at Encrypt with a in runner: ${result}`]);
+    expect(repeated).toEqual({ runs: 1, tests: 2, wholeRuns: {} });
+  });
+
+  test('is seen in the next test of the same worker', async () => {
+    const tests = { moving, ofOther: signing, harmed, ...listIdle(1), later: signing };
+    const { rows, repeated } = await drillSuite({ tests, workers: 2 }, plan);
+    expect(rows).toEqual(['request-refused at Encrypt with a in runner: hidden error']);
+    expect(repeated).toEqual({ runs: 1, tests: 2, wholeRuns: {} });
+  });
+});
+
 test('the failure hits a refresh, and not the first use that would precede it', async () => {
   const fetching = async (scene: Scene) => {
     const isWarm = scene.state.isWarm;
