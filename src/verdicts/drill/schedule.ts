@@ -28,7 +28,7 @@ function selectSites(places: Places, plan: DrillPlan): KnownSite[] {
  * from one failure, and a second one could repair what the first has broken.
  */
 function sharesRuns(name: FailureName, plan: DrillPlan): boolean {
-  if (plan.exhaustive || plan.places || isForServer(plan)) return false;
+  if (plan.exhaustive || isForServer(plan)) return false;
   return !allowsStop(name) && !isSevere(name);
 }
 
