@@ -16,8 +16,8 @@ export function chooseTests(
   sites: readonly KnownSite[],
   normal: LoggedRun,
 ): TestChoice | undefined {
-  const calls = new Set(sites.map(({ call }) => call));
-  const byCall = new Map([...calls].map((call) => [call, listStretches(normal, call)]));
+  const calls = Object.keys(normal.testCalls?.stretches ?? {});
+  const byCall = new Map(calls.map((call) => [call, listStretches(normal, call)]));
   const tests = new Set<string | undefined>();
   const aims = new Map<KnownSite, LocatedCall>();
   for (const site of sites) {
@@ -36,6 +36,7 @@ export function chooseTests(
     if (!aim) return undefined;
     aims.set(site, aim);
     for (const test of [aim.test, ...findNeighbors(aim, stretches)]) tests.add(test);
+    for (const test of findNextOfOtherCalls(aim, byCall, normal)) tests.add(test);
   }
   const names = [...tests].filter((test) => test !== undefined);
   return names.length === tests.size ? { tests: names.sort(), aims } : undefined;
@@ -49,10 +50,28 @@ function findNeighbors(aim: LocatedCall, stretches: readonly LocatedCall[]): str
   const others = stretches.filter(({ test }) => test !== undefined && test !== aim.test);
   const earlier = others.filter(({ inRun }) => inRun < aim.inRun);
   const later = others.filter(({ inRun }) => inRun > aim.inRun);
-  const isInSameProcess = ({ site }: LocatedCall): boolean =>
-    site?.process?.id === aim.site?.process?.id;
   const previous =
-    earlier.findLast(({ site }) => site === aim.site) ?? earlier.findLast(isInSameProcess);
-  const next = later.find(isInSameProcess) ?? later[0];
-  return [previous?.test, next?.test].filter((test) => test !== undefined);
+    earlier.findLast(({ site }) => site === aim.site) ??
+    earlier.findLast((call) => isInSameProcess(call, aim));
+  return [previous?.test, chooseNextTest(aim, later)].filter((test) => test !== undefined);
 }
+
+/** Finds the next test for each other call, which a recovery such as a failover can break. */
+function findNextOfOtherCalls(
+  aim: LocatedCall,
+  byCall: ReadonlyMap<string, readonly LocatedCall[]>,
+  { testCalls }: LoggedRun,
+): string[] {
+  const all = testCalls?.tests.map(({ name }) => name) ?? [];
+  const laterTests = new Set(all.slice(all.findIndex((test) => test === aim.test) + 1));
+  const isLater = ({ test }: LocatedCall): boolean => test !== undefined && laterTests.has(test);
+  return [...byCall]
+    .filter(([call]) => call !== aim.call)
+    .flatMap(([, stretches]) => chooseNextTest(aim, stretches.filter(isLater)) ?? []);
+}
+
+const chooseNextTest = (aim: LocatedCall, later: readonly LocatedCall[]): string | undefined =>
+  (later.find((call) => isInSameProcess(call, aim)) ?? later[0])?.test;
+
+const isInSameProcess = (first: LocatedCall, second: LocatedCall): boolean =>
+  first.site?.process?.id === second.site?.process?.id;
