@@ -4,8 +4,9 @@ import type { AddingChange, FailureName } from '../../protocol/keyspan/drill/dri
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
-import type { Verdict } from './verdict.js';
+import { hasNotRecovered, type Verdict } from './verdict.js';
 import { countSuccesses } from './comparison.js';
+import { adviseOnOtherError, findOtherError } from './findings/other-error.js';
 import { advisePaginator } from './judge/unread-pages.js';
 
 /** The failures whose advice is about getting back to work, and not only about retrying. */
@@ -60,7 +61,7 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
 type Runs = Readonly<Record<'run' | 'normal', ObservedRun>>;
 
 /** A lack of the program that several failures reveal, although each has its own advice. */
-export type CommonCause = 'failover' | 'temporary error';
+export type CommonCause = 'other error' | 'failover' | 'temporary error';
 
 export interface Diagnosis extends Pick<Verdict, 'symptom'> {
   readonly advice: string;
@@ -75,6 +76,9 @@ export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnos
   if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
   if (recovery?.keepsDeadSession && !FAIL_OVER.has(name)) return { advice: DROP_SESSION };
+  // the advice for a failover is about its session keys, whichever error their loss causes
+  const other = hasNotRecovered(recovery) && !FAIL_OVER.has(name) && findOtherError(runs);
+  if (other) return { advice: adviseOnOtherError(name, other, run), commonCause: 'other error' };
   if (callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
   if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {

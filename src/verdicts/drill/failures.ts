@@ -53,25 +53,27 @@ const atSites = (sites: readonly Site[]): string[] => [...new Set(sites.map(({ c
 
 const OUTAGE = `${LIMITS.drill_outage_ms / 1_000} seconds`;
 
-const JCE_SESSION_KEYS =
-  'The provider recovers by itself, but its session keys may be gone. Create them again and ' +
-  'repeat the operation, or set KeyAttribute.TOKEN to true.';
+const NEW_SESSION_KEY = 'Create a session key again only if no data depends on the old one.';
+
+export const JCE_SESSION_KEYS =
+  'The provider recovers by itself, but its session keys may be gone. Use token keys ' +
+  `(KeyAttribute.TOKEN), and repeat the operation. ${NEW_SESSION_KEY}`;
 
 export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   'hsm-dies': {
     description: 'an HSM dies',
     cause: 'AWS replaces HSMs for maintenance and after faults, while your program is running.',
     advice:
-      'Session keys die with their HSM. Create them again and repeat the operation, or use ' +
-      'token keys, which every HSM has.',
+      'Session keys die with their HSM. Use token keys, which every HSM has, and repeat the ' +
+      `operation. ${NEW_SESSION_KEY}`,
     listCalls: atPkcs11,
   },
   'hsm-hangs': {
     description: 'an HSM hangs',
     cause: 'An overloaded HSM or a network fault can delay a call by seconds.',
     advice:
-      'Allow a call a few seconds. If it fails, create its session keys again and repeat the ' +
-      'operation.',
+      'Allow a call a few seconds, and repeat the operation if it fails. Use token keys, because ' +
+      'session keys stay behind on that HSM.',
     listCalls: atPkcs11,
   },
   'hsms-away': {
@@ -83,7 +85,8 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
       'the key again, and repeat the operation.',
     jceAdvice:
       "After AWS's ProviderException, keep repeating the operation for several seconds, with " +
-      'growing pauses. The provider reconnects by itself, but session keys must be created again.',
+      'growing pauses. The provider reconnects by itself. Use token keys, because session keys ' +
+      'are lost.',
     listCalls: atPkcs11,
   },
   'session-lost': {
@@ -159,7 +162,9 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
     cause: 'A network fault can leave a connection open without ever delivering the response.',
     ms: LIMITS.drill_kms_wait_ms,
     advice:
-      'Give every request a time limit, and repeat one that reaches it. ' +
+      'Give every request a time limit, and repeat one that reaches it. In JavaScript, give the ' +
+      'client requestHandler: { requestTimeout: 5000, throwOnRequestTimeout: true }. In boto3, ' +
+      'pass config=botocore.config.Config(connect_timeout=5, read_timeout=5). ' +
       "Go's SDK has no limit unless you pass a context with a deadline.",
     listCalls: atKms,
   },

@@ -18,6 +18,10 @@ import { listWorkarounds, WITHOUT_CODE } from './symptoms.js';
 export type Rows = readonly [DrillRow, ...DrillRow[]];
 
 const CAUSES: Readonly<Record<CommonCause, { readonly title: string; readonly why: string }>> = {
+  'other error': {
+    title: "The program's recovery ends at another error",
+    why: 'The injected failure is over after a moment, but what it has cost the program stays lost.',
+  },
   failover: {
     title: 'The program does not survive a failover to another HSM',
     why: 'AWS replaces HSMs while your program is running, and only token keys are on every HSM.',
@@ -35,6 +39,7 @@ export function formatCommonCause(cause: CommonCause, rows: Rows): string {
   const example = rows.find(({ injected }) => injected?.error !== undefined) ?? rows[0];
   const byAdvice = Map.groupBy(rows, ({ advice }) => advice);
   const hints = new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]);
+  const workarounds = listWorkarounds(rows);
   const lines = formatFinding({
     severity: nameSeverity(example),
     id: listFailures(rows),
@@ -51,7 +56,7 @@ export function formatCommonCause(cause: CommonCause, rows: Rows): string {
     fix: [
       ...[...byAdvice].map(([advice, alike]) => `For ${listFailures(alike)}: ${advice}`),
       ...(hints.size > 0 ? [[...hints].join(' ')] : []),
-      [WITHOUT_CODE, ...listWorkarounds(rows)].join(' '),
+      ...(workarounds.length > 0 ? [[WITHOUT_CODE, ...workarounds].join(' ')] : []),
     ],
   });
   return [...lines, formatRepeat(example)].join('\n');
