@@ -76,7 +76,7 @@ export function define(program: Command): void {
     .addOption(programOption("inject failures only into this program's calls"))
     .addOption(call)
     .addOption(exhaustive.conflicts('maxRuns'))
-    .addOption(place.conflicts(['call', 'exhaustive']))
+    .addOption(place.conflicts('call'))
     .option('--include-set-up', 'spare no call of a set-up or a tear-down')
     .option(
       '--max-runs <n>',

@@ -14,7 +14,7 @@ export interface DrillPlan {
   readonly timeout?: number | undefined;
   /** how many runs with a failure it makes at most */
   readonly maxRuns?: number | undefined;
-  /** makes one run for each place, however many there are */
+  /** makes one run for each place, however many there are, and leaves no tests out */
   readonly exhaustive?: boolean | undefined;
   /** injects the failures only at the places with these names */
   readonly places?: readonly string[] | undefined;
@@ -94,8 +94,10 @@ function validateLastingFailures({ only, duration, severe }: DrillPlan): void {
 
 export interface RowChoice {
   readonly name: FailureName;
-  /** absent if the row has several places, or none */
-  readonly place?: string | undefined;
+  /** without any, the command tries all places of the failure */
+  readonly places?: readonly string[];
+  /** whether the place's own tests may not be enough */
+  readonly needsAllTests?: boolean;
 }
 
 /**
@@ -106,11 +108,12 @@ export function formatRepetition(
   choice: RowChoice,
   { argv, command }: { readonly argv: readonly string[]; readonly command: readonly string[] },
 ): string {
-  const { name, place } = choice;
+  const { name, places = [], needsAllTests } = choice;
   const start = argv.findIndex((word, at) => word === 'drill' && argv[at - 1] !== '--home');
   const own = argv.slice(start + 1, -command.length);
   const kept = own.filter((word, at) => isKept({ word, previous: own[at - 1] ?? '' }, name));
-  const selection = ['drill', '--only', name, ...(place === undefined ? [] : ['--place', place])];
+  const selection = ['drill', '--only', name, ...places.flatMap((place) => ['--place', place])];
+  if (needsAllTests) selection.push('--exhaustive');
   return ['keyspan', ...selection, ...kept, '--', ...command].map(quoteWord).join(' ');
 }
 
@@ -121,7 +124,7 @@ interface Argument {
 
 /** Whether one of the drill's own arguments still applies when only this failure is repeated. */
 function isKept({ word, previous }: Argument, name: FailureName): boolean {
-  if (['--', '--severe', '--all', '--exhaustive'].includes(word)) return false;
+  if (['--', '--severe', '--all'].includes(word)) return false;
   if (REPLACED.test(word) || expectsReplacedValue(previous)) return false;
   if (word.startsWith('--duration') || previous === '--duration') return takesDuration(name);
   return true;

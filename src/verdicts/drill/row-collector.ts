@@ -12,6 +12,7 @@ import type { Coverage } from './places/coverage.js';
 import { describePlace, locateHits } from './places/hits.js';
 import type { Places } from './places/places.js';
 import { RunQueue } from './places/run-queue.js';
+import { SharedFailures, toInconclusive, type SharedFailure } from './places/shared-failures.js';
 import type { KnownSite } from './places/sites.js';
 import { isMissed, type Batch, type Trial } from './places/trial.js';
 import { formatRepetition, isForServer, type RowChoice } from './plan.js';
@@ -49,6 +50,7 @@ export class RowCollector {
   readonly #queue: RunQueue<Places, KnownSite>;
   /** in the order of the report */
   readonly #rows = new Map<FailureName, DrillRow[]>();
+  readonly #sharedFailures = new SharedFailures();
   #runs = 0;
 
   constructor(drill: Drill, normal: ObservedRun, schedule: Schedule, coverage: Coverage) {
@@ -89,6 +91,7 @@ export class RowCollector {
     } catch (error) {
       if (!this.#drill.runner.signal.aborted) this.stopped = explainLoss(explainLostDaemon(error));
     }
+    for (const shared of this.#sharedFailures.unexplained) this.#addSharedFailure(shared);
   }
 
   async #runAll(): Promise<void> {
@@ -137,7 +140,12 @@ export class RowCollector {
       await normals.repeat();
       row = this.#judge(trial);
     }
-    if (!isSingle && !isClean(row)) return this.#queue.split(batch, hit);
+    if (hasFailed(row)) this.#sharedFailures.noteFailedRun(batch);
+    if (!isSingle && !isClean(row)) {
+      const suspects = this.#queue.split(batch, hit);
+      if (hasFailed(row)) this.#sharedFailures.add({ trial, row, suspects, name });
+      return;
+    }
 
     this.#queue.noteRow(batch, hit, { hasFailed: hasFailed(row) });
     const planned = batch.places.length === 1 ? batch.places : [];
@@ -160,7 +168,21 @@ export class RowCollector {
     const hitPlace = all.length === 1 ? all[0] : undefined;
     const place = hitPlace?.name;
     const places = hitPlace ? undefined : all.map(({ name }) => name);
-    return { ...row, place, places, hitPlace, repeat: this.#repeat({ name: row.failure, place }) };
+    // the tests of the batch's other places have run too, and the harm may have shown there
+    const needsAllTests = place !== undefined && batch.places.length > 1 && Boolean(this.subsets);
+    const repeat = this.#repeat({ name: row.failure, places: place ? [place] : [], needsAllTests });
+    return { ...row, place, places, hitPlace, repeat };
+  }
+
+  #addSharedFailure({ trial, row, suspects, name }: SharedFailure): void {
+    const { batch, run, hits } = trial;
+    // the key of a place that was not hit may have another name in each run
+    const namePlace = (site: KnownSite): string =>
+      describePlace(batch.failure, hits.find((hit) => hit.site === site) ?? { site, isRenamed: true }).name;
+    const repeat = this.#repeat({ name: row.failure, places: batch.places.map(namePlace) });
+    const placed = { ...row, places: suspects.map(namePlace), repeat };
+    const kept = keepOutput(placed, run, { name, logs: undefined });
+    this.#rows.get(row.failure)?.push(toInconclusive(kept));
   }
 
   #repeat(choice: RowChoice): string {

@@ -78,6 +78,7 @@ test('the command of a row that has hit one of its places repeats all its tests'
   };
   const findFailed = ({ judged }) => judged.find(({ result }) => result === 'failed');
   const row = findFailed(await drillSuite({ tests }, LOST));
-  const repeated = await drillSuite({ tests }, { ...LOST, places: readPlaces(row.repeat) });
+  const plan = { places: readPlaces(row.repeat), exhaustive: row.repeat.includes('--exhaustive') };
+  const repeated = await drillSuite({ tests }, { ...LOST, ...plan });
   expect(findFailed(repeated)?.place).toBe(place('a'));
 });

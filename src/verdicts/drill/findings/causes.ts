@@ -9,7 +9,7 @@ import { formatCommonCause, type Rows } from './common-cause.js';
 import { formatDetails } from './row-finding.js';
 
 /** All other causes are more particular, and come before these. */
-const ORDER: readonly (CommonCause | undefined)[] = [undefined, 'failover', 'temporary error'];
+const ORDER: readonly (CommonCause | undefined)[] = [undefined, 'other error', 'failover', 'temporary error'];
 
 /** A row with a reason of its own needs a block that shows it. */
 function getCommonCause(row: DrillRow): CommonCause | undefined {
@@ -20,6 +20,7 @@ function getCommonCause(row: DrillRow): CommonCause | undefined {
 function identifyCause(row: DrillRow): string {
   const { result, violation, reason, advice, failure, run } = row;
   if (!run) return failure;
+  if (row.places) return JSON.stringify([failure, row.places]);
   if (showsNothing(row)) return JSON.stringify([result, reason, run.code]);
   if (violation) return JSON.stringify([violation, reason]);
   return getCommonCause(row) ?? JSON.stringify([result, advice]);

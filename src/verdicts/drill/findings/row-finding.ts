@@ -28,6 +28,7 @@ const MORE_TIME =
   `By default, the drill waits ${LIMITS.drill_recovery_s} s.`;
 const SERVER_SCRIPT =
   'If the command only sends requests to a server, which may lose some, add --must-recover.';
+const SEVERAL_PLACES = 'Only a run with a single place can fail a program, and none of those has.';
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
 export const nameSeverity = (row: DrillRow): string => (hasFailed(row) ? 'Failed' : 'Warning');
@@ -39,8 +40,7 @@ export function formatDetails(row: DrillRow): string {
     id: row.failure,
     title,
     seen: [
-      ...([undefined, formatCall(row)].includes(row.place) ? [] : [`The place is ${row.place}.`]),
-      ...(row.injected?.test === undefined ? [] : [line`The test is ${row.injected.test}.`]),
+      ...describePlaces(row),
       ...seen,
       `Result: ${formatResult(row)}.`,
       ...(row.probes ? formatLastProbe(row.probes) : []),
@@ -53,6 +53,15 @@ export function formatDetails(row: DrillRow): string {
   return lines.join('\n');
 }
 
+function describePlaces(row: DrillRow): string[] {
+  const { place, places, injected } = row;
+  if (places) return [`The places are ${places.join('; ')}.`];
+  return [
+    ...([undefined, formatCall(row)].includes(place) ? [] : [`The place is ${place}.`]),
+    ...(injected?.test === undefined ? [] : [line`The test is ${injected.test}.`]),
+  ];
+}
+
 /** The command may contain a script of several lines, which must stay as it is to be copied. */
 export const formatRepeat = ({ repeat }: DrillRow): string =>
   `  To repeat: ${printableLines(repeat)}`;
@@ -61,8 +70,12 @@ function explainRow(row: DrillRow): Explanation {
   const { injected, description, reason } = row;
   if (!injected || row.result === 'not reached') return explainMiss(row);
   if (row.unreadPages) return explainShortPages(row, injected, row.unreadPages);
-  const seen = explainInjection(row, injected);
   const reasons = reason ? [reason] : [];
+  if (row.places) {
+    const title = `The command fails when ${description} at several places in one run`;
+    return { title, seen: [], why: [SEVERAL_PLACES], fix: reasons };
+  }
+  const seen = explainInjection(row, injected);
   if (row.result === 'inconclusive') {
     const title = `The drill cannot tell whether the program recovers when ${description}`;
     return { title, seen, why: [UNTESTED], fix: reasons };

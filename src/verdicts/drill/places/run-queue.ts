@@ -78,8 +78,9 @@ export class RunQueue<Failure, Place> {
   /**
    * Splits a batch whose run has not passed.
    * @param hit the places that the run has got to
+   * @returns the places that may be the cause
    */
-  split({ failure, places }: Batch<Failure, Place>, hit: readonly Place[]): void {
+  split({ failure, places }: Batch<Failure, Place>, hit: readonly Place[]): readonly Place[] {
     const reached = places.filter((place) => hit.includes(place));
     const suspects = reached.length > 1 ? reached : places;
     const others = places.filter((place) => !suspects.includes(place));
@@ -89,5 +90,6 @@ export class RunQueue<Failure, Place> {
         ...halve(suspects).map((half) => ({ failure, places: half, isSuspect: true })),
         ...(others.length > 0 ? [{ failure, places: others }] : []),
       );
+    return suspects;
   }
 }
