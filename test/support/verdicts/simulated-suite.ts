@@ -35,6 +35,7 @@ export interface Suite {
 }
 
 const NOT_FOUND = 'NotFoundException';
+const NO_RESPONSE = 'no response';
 const RETRIED = new Set(['ThrottlingException', 'KMSInternalException']);
 
 async function runSuite(suite: Suite, request, chosen: readonly string[] | undefined) {
@@ -73,7 +74,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
     const step = run.begin(call);
     const { injection } = step;
     if (injection) call.fault = injection.origin;
-    const code = injection?.action.code ?? error;
+    const code = injection ? (injection.action.code ?? NO_RESPONSE) : error;
     const failure = Object.assign(new Error(code), { code });
     const answer = step.observe(() => (code ? Promise.reject(failure) : perform(call, params)));
     await (RETRIED.has(code) ? answer.catch(() => send(action, key, error)) : answer);

@@ -71,7 +71,7 @@ function explainRow(row: DrillRow): Explanation {
   if (!injected || row.result === 'not reached') return explainMiss(row);
   if (row.unreadPages) return explainShortPages(row, injected, row.unreadPages);
   const reasons = reason ? [reason] : [];
-  if (row.places) {
+  if (row.places && row.result === 'inconclusive') {
     const title = `The command fails when ${description} at several places in one run`;
     return { title, seen: [], why: [SEVERAL_PLACES], fix: reasons };
   }
