@@ -138,8 +138,8 @@ test("a row of the JCE provider is in Java's terms", () => {
 
 test('the command that repeats a row drops the selection and the reports', () => {
   const argv = 'drill --exhaustive --strict --only=hsm-dies --report r --hsms 1 make'.split(' ');
-  expect(formatRepetition({ name: 'hsm-dies', place: 'C_Sign' }, { argv, command: ['make'] })).toBe(
-    'keyspan drill --only hsm-dies --place C_Sign --strict --hsms 1 -- make',
+  expect(formatRepetition({ name: 'hsm-dies', places: ['C_Sign'] }, { argv, command: ['make'] })).toBe(
+    'keyspan drill --only hsm-dies --place C_Sign --exhaustive --strict --hsms 1 -- make',
   );
 });
 

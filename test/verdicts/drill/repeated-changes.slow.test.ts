@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { quoteWord } from '../../../src/core/text/shell-words.js';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
-import { readReport } from '../../support/faults/drill-command.js';
+import { drill, readReport } from '../../support/faults/drill-command.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { writeProgram } from '../../support/verdicts/kms-program.js';
 
@@ -48,13 +49,6 @@ test.each([
     undefined,
   ],
   [
-    'a key',
-    'CreateKey',
-    'await retry(() => kms.createKey({}));',
-    warning('CreateKey', 'left a second key'),
-  ],
-  ['a key by the SDK', 'CreateKey', 'await new sdk.KMS({}).createKey({});', undefined],
-  [
     'the steps before the failed one',
     'EnableKey',
     'await retry(async () => { await kms.createKey({}); await kms.enableKey({ KeyId }); });',
@@ -67,4 +61,16 @@ test.each([
   const { code } = await directory.run([...options, file, '--', ...writeProgram(PRELUDE + body)]);
   const [row] = readReport(file).rows;
   expect([code, row?.violation ?? row?.warning]).toEqual([text === SECOND_GRANT ? 1 : 0, text]);
+});
+
+test.each([
+  [
+    'the program',
+    'await kms.createKey({}).catch(() => kms.createKey({}));',
+    warning('CreateKey', 'left a second key'),
+  ],
+  ['its SDK', 'await new sdk.KMS({}).createKey({});', undefined],
+])('a CreateKey that %s repeats gets a warning only if it can be avoided', async (_, body, text) => {
+  const { report } = await drill('--only response-lost', writeProgram(body).map(quoteWord).join(' '));
+  expect(report.rows.map((row) => [row.result, row.warning])).toEqual([['passed', text]]);
 });
