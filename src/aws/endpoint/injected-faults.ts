@@ -16,7 +16,8 @@ export async function performWithFaults(
   const { requestId, request, origin } = exchange;
   const kms = codec.readArguments?.(verified);
   const isSetUp = origin.isSetUp === true || origin.userAgent === SET_UP_USER_AGENT;
-  const call = { name: `${service}:${action}`, kms, requestId, socket: request.socket, isSetUp };
+  const ids = { requestId, invocationId: request.headers['amz-sdk-invocation-id']?.toString() };
+  const call = { name: `${service}:${action}`, kms, ...ids, socket: request.socket, isSetUp };
   const { lists } = faults;
   const intercept: Intercept | undefined = lists && ((asked) => lists.answer(call, asked));
   let answer: AwsAnswer | undefined;

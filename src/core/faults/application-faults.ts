@@ -85,6 +85,8 @@ export interface ApplicationCall {
   /** `C_Sign` or `kms:Decrypt` */
   readonly name: string;
   readonly requestId?: string;
+  /** the same for all attempts that an AWS SDK makes by itself */
+  readonly invocationId?: string | undefined;
   /** of a PKCS #11 call, unless the program's own library answers it */
   readonly args?: readonly unknown[];
   readonly kms?: KmsArguments | undefined;

@@ -1,5 +1,5 @@
 // Counts what a run adds to KMS with the changes that take effect each time they are repeated.
-import type { ListRequest } from '../../../core/faults/application-faults.js';
+import type { ApplicationCall, ListRequest } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { BoundedMap } from '../../../core/memo.js';
 import type { AddingChange } from '../../../protocol/keyspan/drill/drill.js';
@@ -9,9 +9,12 @@ interface Result {
   readonly KeyMetadata?: { readonly Arn: string; readonly KeyId: string };
 }
 
+type FindId = (result: Result, request: ApplicationCall) => string | undefined;
+
 /** How to find the id of the new resource. KMS refuses or ignores a repetition of other changes. */
-const FIND_ID: Readonly<Record<AddingChange, (result: Result) => string | undefined>> = {
-  'kms:CreateKey': ({ KeyMetadata }) => KeyMetadata?.Arn,
+const FIND_ID: Readonly<Record<AddingChange, FindId>> = {
+  // a program cannot help its SDK's retries, so their keys count as one
+  'kms:CreateKey': ({ KeyMetadata }, { invocationId }) => invocationId ?? KeyMetadata?.Arn,
   // a grant with the same name and parameters keeps its id
   'kms:CreateGrant': ({ GrantId }) => GrantId,
   'kms:RotateKeyOnDemand': () => undefined,
@@ -33,9 +36,13 @@ export class AddedResources {
    * Performs a change, and counts it even if its response is then lost.
    * @throws the service's error
    */
-  async perform(call: AddingChange, { params, perform }: ListRequest): Promise<Result> {
+  async perform(
+    call: AddingChange,
+    { params, perform }: ListRequest,
+    request: ApplicationCall,
+  ): Promise<Result> {
     const result: Result = await perform(params);
-    const id = FIND_ID[call](result);
+    const id = FIND_ID[call](result, request);
     const isKnown = id === undefined ? this.#results.has(result) : this.#ids.has(id);
     if (id === undefined) this.#results.add(result);
     else this.#ids.set(id, true);

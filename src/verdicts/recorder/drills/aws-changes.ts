@@ -45,7 +45,9 @@ export class AwsChanges {
   async perform(call: ApplicationCall, request: ListRequest, { isLost = false }): Promise<Fields> {
     const { name } = call;
     const perform = (): Promise<object> =>
-      isAddingChange(name) ? this.#added.perform(name, request) : request.perform(request.params);
+      isAddingChange(name)
+        ? this.#added.perform(name, request, call)
+        : request.perform(request.params);
     const result = (await this.older.change(call, perform)) as Fields;
     // the service has validated them
     const params = (request.params ?? {}) as Fields;
