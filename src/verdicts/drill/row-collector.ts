@@ -178,7 +178,10 @@ export class RowCollector {
     const { batch, run, hits } = trial;
     // the key of a place that was not hit may have another name in each run
     const namePlace = (site: KnownSite): string =>
-      describePlace(batch.failure, hits.find((hit) => hit.site === site) ?? { site, isRenamed: true }).name;
+      describePlace(
+        batch.failure,
+        hits.find((hit) => hit.site === site) ?? { site, isRenamed: true },
+      ).name;
     const repeat = this.#repeat({ name: row.failure, places: batch.places.map(namePlace) });
     const placed = { ...row, places: suspects.map(namePlace), repeat };
     const kept = keepOutput(placed, run, { name, logs: undefined });

@@ -138,9 +138,9 @@ test("a row of the JCE provider is in Java's terms", () => {
 
 test('the command that repeats a row drops the selection and the reports', () => {
   const argv = 'drill --exhaustive --strict --only=hsm-dies --report r --hsms 1 make'.split(' ');
-  expect(formatRepetition({ name: 'hsm-dies', places: ['C_Sign'] }, { argv, command: ['make'] })).toBe(
-    'keyspan drill --only hsm-dies --place C_Sign --exhaustive --strict --hsms 1 -- make',
-  );
+  expect(
+    formatRepetition({ name: 'hsm-dies', places: ['C_Sign'] }, { argv, command: ['make'] }),
+  ).toBe('keyspan drill --only hsm-dies --place C_Sign --exhaustive --strict --hsms 1 -- make');
 });
 
 test('a command that falls back from C_Sign to signing in parts has finished', async () => {

@@ -19,7 +19,9 @@ test.each([
 
 test('the command that repeats a run has its places, and the options that choose its calls', () => {
   const argv = 'drill --exhaustive --call Sign --include-set-up --all -- app'.split(' ');
-  expect(formatRepetition({ name: 'login-lost', places: ['a', 'b'] }, { argv, command: ['app'] })).toBe(
+  expect(
+    formatRepetition({ name: 'login-lost', places: ['a', 'b'] }, { argv, command: ['app'] }),
+  ).toBe(
     'keyspan drill --only login-lost --place a --place b --exhaustive --include-set-up -- app',
   );
 });

@@ -70,7 +70,13 @@ test.each([
     warning('CreateKey', 'left a second key'),
   ],
   ['its SDK', 'await new sdk.KMS({}).createKey({});', undefined],
-])('a CreateKey that %s repeats gets a warning only if it can be avoided', async (_, body, text) => {
-  const { report } = await drill('--only response-lost', writeProgram(body).map(quoteWord).join(' '));
-  expect(report.rows.map((row) => [row.result, row.warning])).toEqual([['passed', text]]);
-});
+])(
+  'a CreateKey that %s repeats gets a warning only if it can be avoided',
+  async (_, body, text) => {
+    const { report } = await drill(
+      '--only response-lost',
+      writeProgram(body).map(quoteWord).join(' '),
+    );
+    expect(report.rows.map((row) => [row.result, row.warning])).toEqual([['passed', text]]);
+  },
+);

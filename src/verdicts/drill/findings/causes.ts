@@ -9,7 +9,12 @@ import { formatCommonCause, type Rows } from './common-cause.js';
 import { formatDetails } from './row-finding.js';
 
 /** All other causes are more particular, and come before these. */
-const ORDER: readonly (CommonCause | undefined)[] = [undefined, 'other error', 'failover', 'temporary error'];
+const ORDER: readonly (CommonCause | undefined)[] = [
+  undefined,
+  'other error',
+  'failover',
+  'temporary error',
+];
 
 /** A row with a reason of its own needs a block that shows it. */
 function getCommonCause(row: DrillRow): CommonCause | undefined {

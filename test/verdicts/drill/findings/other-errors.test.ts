@@ -62,7 +62,10 @@ test.each<[string, FailureName, Failed, Failed]>([
 });
 
 test('advice that creates session keys again first offers token keys', () => {
-  const texts = Object.values(FAILURES).flatMap(({ advice, jceAdvice = '' }) => [advice, jceAdvice]);
+  const texts = Object.values(FAILURES).flatMap(({ advice, jceAdvice = '' }) => [
+    advice,
+    jceAdvice,
+  ]);
   const aboutKeys = texts.filter((text) => /session keys?/i.test(text));
   expect(aboutKeys.length).toBeGreaterThan(0);
   for (const text of aboutKeys) expect(text).toMatch(/^(?:(?!create).)*use token keys/i);
