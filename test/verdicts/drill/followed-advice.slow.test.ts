@@ -3,14 +3,14 @@
 // @module-tag python
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
-import { quoteWord } from '../../../src/core/text/shell-words.js';
+import { quoteForScript } from '../../../src/core/text/shell-words.js';
 import { FAILURES } from '../../../src/verdicts/drill/failures.js';
 import { drill } from '../../support/faults/drill-command.js';
 import { PYTHON } from '../../support/faults/python-application.js';
 import { MANY_STEPS } from '../../support/step.js';
 import { writeProgram } from '../../support/verdicts/kms-program.js';
 
-const toScript = (words: readonly string[]): string => words.map(quoteWord).join(' ');
+const toScript = (words: readonly string[]): string => words.map(quoteForScript).join(' ');
 const quoteAdvice = (pattern: RegExp): string => pattern.exec(FAILURES['kms-hangs'].advice)![0];
 
 const inJavaScript = (settings: string): string[] =>
@@ -29,8 +29,8 @@ test.each([
   ["half of JavaScript's", 'hung', () => inJavaScript('requestHandler: { requestTimeout: 5000 }')],
   ["boto3's", 'passed', () => inPython(quoteAdvice(/config=.*?\)/))],
 ])('with %s settings for a time limit, the row has %s', MANY_STEPS, async (_, result, write) => {
-  const { report } = await drill('--only kms-hangs --duration 10', toScript(write()));
-  expect(report.rows).toMatchObject([{ result }]);
+  const { report, stdout } = await drill('--only kms-hangs --duration 10', toScript(write()));
+  expect(report.rows, stdout).toMatchObject([{ result }]);
 });
 
 /** Creates its key once, and opens a new session after each error. */
