@@ -20,7 +20,7 @@ export type Rows = readonly [DrillRow, ...DrillRow[]];
 const CAUSES: Readonly<Record<CommonCause, { readonly title: string; readonly why: string }>> = {
   'other error': {
     title: "The program's recovery ends at another error",
-    why: 'The injected failure is over after a moment, but what it has cost the program stays lost.',
+    why: 'The injected failure ends, but it can cost the program a session, a login or a key.',
   },
   failover: {
     title: 'The program does not survive a failover to another HSM',
