@@ -30,6 +30,7 @@ const RARE_OPTIONS = [
   'severe',
   'call',
   'place',
+  'include-set-up',
   'must-recover',
   'timeout',
   'probes',
@@ -75,7 +76,8 @@ export function define(program: Command): void {
     .addOption(programOption("inject failures only into this program's calls"))
     .addOption(call)
     .addOption(exhaustive.conflicts('maxRuns'))
-    .addOption(place.conflicts(['call', 'exhaustive']))
+    .addOption(place.conflicts('call'))
+    .option('--include-set-up', 'spare no call of a set-up or a tear-down')
     .option(
       '--max-runs <n>',
       'make at most this many runs with a failure; 60 by default',
@@ -127,6 +129,7 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
     call: calls,
     exhaustive,
     place: places,
+    includeSetUp,
     strict,
     baseline,
     ...others
@@ -136,7 +139,8 @@ async function drill(options: Options, command: Words): Promise<ExitStatus> {
   const probing = { probe, probes, recoverWithin, probeTimeout };
   const rows = { only, maxRuns, calls, exhaustive, places, severe, duration, programs, timeout };
   const output = { all, report, junit };
-  const plan = { ...rows, ...probing, ...output, strict, mustRecover, baseline, expectErrors };
+  const demands = { strict, mustRecover, baseline, expectErrors };
+  const plan = { ...rows, ...probing, ...output, ...demands, includeSetUp };
   const { runDrill } = await import('../../verdicts/drill/drill.js');
   return await runDrill(toRunPlan(rest, { command, watchesSoftHsm: true }), plan);
 }
