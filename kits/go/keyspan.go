@@ -76,7 +76,12 @@ func Start(t testing.TB, options ...string) *Keyspan {
 		if t.Failed() && e.call("refusals", params{"test": k.test}, &refusals) == nil && refusals.Text != "" {
 			t.Log(refusals.Text)
 		}
-		if err := e.call("end", params{"test": k.test, "passed": !t.Failed() && !t.Skipped()}, nil); err != nil {
+		outcome := params{"test": k.test, "passed": !t.Failed() && !t.Skipped()}
+		if t.Failed() {
+			// the package testing does not show what a test has logged
+			outcome["failure"] = ""
+		}
+		if err := e.call("end", outcome, nil); err != nil {
 			t.Error(err)
 		}
 		// Go has no hook after the last test, so each test reports what is new

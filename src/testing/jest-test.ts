@@ -2,6 +2,7 @@
 // If a later Jest keeps that state elsewhere, tests still work, but their failures get no reasons.
 import { KeyspanError } from '../core/errors.js';
 import { readChosenTests } from '../home/run-state/chosen-tests.js';
+import type { Phase } from '../protocol/keyspan/test-actions.js';
 import type { SetUpMarker } from './set-up-marker.js';
 import type { Waiter } from './turn.js';
 
@@ -55,6 +56,7 @@ export function leaveOutJestTests(): void {
 interface JestEvent {
   readonly name: string;
   readonly test?: TestEntry;
+  readonly hook?: { readonly type: string };
 }
 
 /** The hooks of concurrent tests count as part of those tests. */
@@ -67,17 +69,26 @@ const TEST_ENDS = new Set([
   'concurrent_tests_end',
 ]);
 
-/** Tells a drill that Jest's current file is in set-up, whenever no test's function runs. */
+function findNextPhase({ name, test, hook }: JestEvent, current: Phase): Phase {
+  if (TEST_STARTS.has(name) || name === 'run_finish') return 'test';
+  if (TEST_ENDS.has(name) && !test?.concurrent) return 'tear-down';
+  if (name !== 'hook_start' || current === 'test') return current;
+  return hook?.type.startsWith('after') ? 'tear-down' : 'set-up';
+}
+
+/** Tells a drill when Jest's current file is in set-up or in tear-down. */
 export async function markJestHooks(mark: SetUpMarker): Promise<void> {
   // Jest 30 awaits each of these handlers
   const handlers: unknown = Reflect.get(globalThis, Symbol.for('EVENT_HANDLERS'));
   const state = findState();
   if (!Array.isArray(handlers) || !state || state.currentlyRunningTest) return;
-  handlers.push(async ({ name, test }: JestEvent) => {
-    if (TEST_STARTS.has(name) || name === 'run_finish') await mark({ isSetUp: false });
-    else if (TEST_ENDS.has(name) && !test?.concurrent) await mark({ isSetUp: true });
+  let phase: Phase = 'set-up';
+  handlers.push(async (event: JestEvent) => {
+    const previous = phase;
+    phase = findNextPhase(event, previous);
+    if (phase !== previous) await mark(phase);
   });
-  await mark({ isSetUp: true });
+  await mark(phase);
 }
 
 /** Adds Keyspan's reasons to the errors of one test. */
@@ -95,6 +106,11 @@ export class JestTest {
   /** whether the test's code has failed, even if that is expected */
   get hasFailed(): boolean {
     return this.#mustFail || this.#errors.length > 0;
+  }
+
+  /** the errors of this attempt, unless it has none that Jest did not expect */
+  get failure(): readonly unknown[] | undefined {
+    return this.#errors.length > 0 ? this.#errors : undefined;
   }
 
   /**

@@ -36,6 +36,7 @@ import { TestScope, type Runner, type TestKind } from './test-scope.js';
 import { createToken, type TestToken } from './test-token.js';
 import { note } from '../terminal/output.js';
 import { listRestoreWarnings } from '../terminal/restore-warnings.js';
+import { describeFailure } from './failure-text.js';
 import { findJestTest, type JestTest } from './jest-test.js';
 import { warnOfUnwatched } from './unwatched-runner.js';
 
@@ -373,17 +374,22 @@ export class Keyspan implements AsyncDisposable {
    * Closes the clients. On an object from `beginTest`, `stop` also ends the test. On an object from
    * `startKeyspan`, `stop` also stops the installation.
    * @param outcome set `passed` to false if the test has failed or was skipped. Its faults then
-   * need not have fired. In Jest's `afterEach`, `stop` finds this out by itself
+   * need not have fired. Set `failure` to the error of a test that has failed, so that a drill sees
+   * it even if the runner repeats the test. In Jest's `afterEach`, `stop` finds both out by itself
    * @throws KeyspanError KeyspanFaultNotFired if a test's fault never fired. The test has then
    * ended all the same
    * @throws KeyspanError KeyspanAccountBypassed if a test has left its `account` for the shared one
    */
-  async stop(outcome: { readonly passed?: boolean | undefined } = {}): Promise<void> {
-    const passed = outcome.passed !== false && !this.#jest?.hasFailed;
+  async stop(
+    outcome: { readonly passed?: boolean | undefined; readonly failure?: unknown } = {},
+  ): Promise<void> {
+    const thrown = outcome.failure ?? this.#jest?.failure;
+    const failure = thrown === undefined ? undefined : describeFailure(thrown);
+    const passed = outcome.passed !== false && failure === undefined && !this.#jest?.hasFailed;
     await this.#jest?.explainFailure(() => this.refusals());
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     (await this.#jce?.catch(() => undefined))?.[Symbol.dispose]();
-    await this.#test?.end({ passed });
+    await this.#test?.end({ passed, failure });
     await this.#end?.();
   }
 

@@ -34,6 +34,16 @@ export interface TestKind {
   readonly isConcurrent?: boolean | undefined;
   /** the hooks that run outside any test, which a runner cannot be asked to repeat */
   readonly isSetUp?: boolean | undefined;
+  /** the name of the test's first attempt, if this is a retry with another name */
+  readonly repeats?: string | undefined;
+  /** whether it is the rest of the attempt that its worker has just ended */
+  readonly continues?: boolean | undefined;
+}
+
+interface Outcome {
+  readonly passed: boolean;
+  /** the text of its errors, unless it has passed, was skipped, or has failed as expected */
+  readonly failure?: string | undefined;
 }
 
 type NamedTest = TestKind & { readonly name: string };
@@ -76,9 +86,10 @@ export class TestScope {
   /** Waits while a test of another worker has claimed the installation. */
   static async begin(home: Home, test: NamedTest, runner: Runner): Promise<TestScope> {
     const name = test.name.slice(0, LIMITS.test_name_max_chars);
-    const { isGroup = false, isConcurrent, isSetUp } = test;
+    const { isGroup = false, isConcurrent, isSetUp, continues } = test;
+    const repeats = test.repeats?.slice(0, LIMITS.test_name_max_chars);
     const { pid, thread, owner = process.pid } = runner;
-    const params = { name, pid, thread, owner, isGroup, isConcurrent, isSetUp };
+    const params = { name, pid, thread, owner, isGroup, isConcurrent, isSetUp, repeats, continues };
     const turn = new Turn(home, runner);
     const { id } = await turn.await<{ id: number }>(() => callOperator(home, 'TestBegin', params));
     return new TestScope(home, runner, id, { ...test, name });
@@ -162,7 +173,7 @@ export class TestScope {
    * A test that has passed so far must also have stayed in its account, and had its faults.
    * @throws the first error, after it has undone all that it can
    */
-  async end({ passed }: { readonly passed: boolean }): Promise<void> {
+  async end({ passed, failure }: Outcome): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     const errors: unknown[] = [];
@@ -170,7 +181,8 @@ export class TestScope {
       await this.#requireOwnAccount().catch((error: unknown) => errors.push(error));
     if (passed)
       await this.requiredFaults.requireFired().catch((error: unknown) => errors.push(error));
-    const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', { id: this.id });
+    const ending = { id: this.id, failure: failure?.slice(0, LIMITS.test_failure_max_chars) };
+    const finish = (): Promise<unknown> => callOperator(this.#home, 'TestEnd', ending);
     const ordered = orderUndo(this.#undo, ({ step }) => step);
     for (const undo of [...ordered.map(({ run }) => run), finish]) {
       await undo().catch((error: unknown) => errors.push(error));

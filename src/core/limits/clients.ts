@@ -99,6 +99,8 @@ export const CLIENT_LIMITS = {
   tests_running_max: 4_096,
   /** longer names are cut */
   test_name_max_chars: 512,
+  /** the text of a failed test's errors, of which a drill gets the start */
+  test_failure_max_chars: 32_768,
   /** the failed requests in a test's report */
   test_refusals_max: 20,
   /** wrong PINs of the default user that are attributed to tests during one lockout */

@@ -149,6 +149,8 @@ export const HSM_LIMITS = {
   drill_runs_max: 60,
   /** at how many places one run gets its failure */
   drill_run_places_max: 200,
+  /** the tests of one run that fail after the failure has hit them, with their errors */
+  drill_failed_hits_max: 20,
   /** how much longer a run may take for each place after its first */
   drill_place_grace_ms: 5_000,
   /** how often the normal run is made at most, to find what differs from run to run */

@@ -1,7 +1,7 @@
 // What `keyspan/testing` and the kits tell the daemon about the tests that are running.
 import { LIMITS } from '../../core/limits.js';
 import { action, returns } from '../action.js';
-import { flag, int, list, object, optional, text, type Infer } from '../schema.js';
+import { flag, int, list, object, oneOf, optional, text, type Infer } from '../schema.js';
 
 const id = int({ min: 1 });
 const pid = int({ min: 0 });
@@ -23,6 +23,14 @@ const undoStep = object({
 });
 export type UndoStep = Partial<Infer<typeof undoStep>>;
 
+export const PHASES = ['set-up', 'test', 'tear-down'] as const;
+const phase = oneOf(...PHASES);
+/** What a worker is running: a test's own code, or a fixture or hook before or after it. */
+export type Phase = Infer<typeof phase>;
+export type HookPhase = Exclude<Phase, 'test'>;
+
+const testName = text({ min: 0, max: LIMITS.test_name_max_chars });
+
 export const TEST_ACTIONS = {
   /**
    * `pid` is the process that runs the test, and `owner` the one that will end it. A group, such as
@@ -31,18 +39,22 @@ export const TEST_ACTIONS = {
    */
   TestBegin: action(
     object({
-      name: text({ min: 0, max: LIMITS.test_name_max_chars }),
+      name: testName,
       pid,
       owner: pid,
       thread: optional(int({ min: 0 })),
       isGroup: flag,
       isConcurrent: optional(flag),
       isSetUp: optional(flag),
+      /** the name of the test's first attempt, if a retry has another */
+      repeats: optional(testName),
+      /** whether it is the rest of the attempt that the worker has just ended */
+      continues: optional(flag),
     }),
     returns<(Waiting | { readonly id: number }) & Warned>(),
   ),
   /** says whether a worker is now running a fixture or a hook, such as `beforeEach` */
-  TestPhase: action(object({ pid, thread: optional(int({ min: 0 })), isSetUp: flag }), returns()),
+  TestPhase: action(object({ pid, thread: optional(int({ min: 0 })), phase }), returns()),
   /** asks to be the only worker whose tests run, until this test ends */
   TestClaim: action(
     object({ id }),
@@ -81,8 +93,14 @@ export const TEST_ACTIONS = {
       readonly abandoned?: string | undefined;
     }>(),
   ),
-  /** in a temporary installation, the test's failed logins as the default user stop counting */
-  TestEnd: action(object({ id }), returns()),
+  /**
+   * in a temporary installation, the test's failed logins as the default user stop counting.
+   * `failure` is absent if the test has passed, was skipped, or has failed as expected
+   */
+  TestEnd: action(
+    object({ id, failure: optional(text({ min: 0, max: LIMITS.test_failure_max_chars })) }),
+    returns(),
+  ),
 };
 
 export interface Warned {
@@ -133,6 +151,8 @@ export interface Worker {
 
 export const isSameWorker = (test: Worker, other: Worker): boolean =>
   test.pid === other.pid && test.thread === other.thread;
+
+export const toWorkerId = ({ pid, thread }: Worker): string => `${pid} ${thread}`;
 
 /** The application id with which a thread's AWS clients show who has sent a request. */
 export const formatWorkerTag = ({ pid, thread }: Worker): string => `keyspan-${pid}-${thread}`;

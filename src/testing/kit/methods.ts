@@ -55,6 +55,12 @@ const TEST = object({
   name: text({ min: 0, max: 1 << 20 }),
   group: optional(flag),
   setUp: optional(flag),
+  continues: optional(flag),
+});
+const PHASE = object({ setUp: flag, tearDown: optional(flag) });
+const OUTCOME = object({
+  passed: optional(flag),
+  failure: optional(text({ min: 0, max: 1 << 20 })),
 });
 
 type Method = (keyspan: Keyspan, params: unknown) => Promise<object | void>;
@@ -178,7 +184,7 @@ export class KitMethods {
   async #close(): Promise<void> {
     for (const test of [...this.#tests.values()].reverse())
       await test.stop({ passed: false }).catch(() => undefined);
-    await this.#mark?.({ isSetUp: false }).catch(() => undefined);
+    await this.#mark?.('test').catch(() => undefined);
     const closingLine = await this.#takeClosingLine();
     if (closingLine !== undefined) note(closingLine);
     await this.#installation.keyspan.stop();
@@ -201,16 +207,17 @@ export class KitMethods {
   #ownMethods(): Record<string, Method> {
     return {
       begin: method(TEST, async (keyspan, test) => {
-        const kind = { isGroup: test.group, isSetUp: test.setUp };
+        const kind = { isGroup: test.group, isSetUp: test.setUp, continues: test.continues };
         const begun = await keyspan.beginTestOf(this.#runner, test.name, kind);
         this.#lastTest += 1;
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };
       }),
-      phase: method(object({ setUp: flag }), async (_, { setUp }) => {
-        await this.#mark?.({ isSetUp: setUp });
+      phase: method(PHASE, async (_, { setUp, tearDown }) => {
+        const ofHook = tearDown ? 'tear-down' : 'set-up';
+        await this.#mark?.(setUp ? ofHook : 'test');
       }),
-      end: method(object({ passed: optional(flag) }), async (keyspan, outcome) => {
+      end: method(OUTCOME, async (keyspan, outcome) => {
         const [id] = [...this.#tests].find(([, test]) => test === keyspan) ?? [];
         if (id === undefined) throw new KeyspanError('KeyspanUsage', 'end needs a "test".');
         this.#tests.delete(id);

@@ -1,5 +1,6 @@
 import type { RunnerTestCase, RunnerTestFile, RunnerTestSuite, TestContext } from 'vitest';
 import { explainEndedDaemon } from '../ended-daemon.js';
+import { describeFailure } from '../failure-text.js';
 import type { Keyspan } from '../keyspan.js';
 import { pauseInRealTime } from '../real-time.js';
 import type { Runner } from '../test-scope.js';
@@ -32,6 +33,8 @@ export class TestFile {
   readonly #reasonsOfHooks: string[] = [];
   /** how many tests have had each name */
   readonly #nameCounts = new Map<string, number>();
+  /** the name of each test's first attempt */
+  readonly #firstNames = new WeakMap<RunnerTestCase, string>();
   #hooksName: string;
   #hooks: Keyspan | undefined;
   /** concurrent tests begin and end at any time, so the changes take turns */
@@ -57,8 +60,9 @@ export class TestFile {
     if (known) return known;
     const beginning = this.#change(async () => {
       await this.#endHooks();
-      const kind = { isConcurrent: isConcurrent(task) };
       const name = this.#chooseName(task);
+      const kind = { isConcurrent: isConcurrent(task), repeats: this.#firstNames.get(task) };
+      if (!kind.repeats) this.#firstNames.set(task, name);
       this.#hooksName = `the hooks after ${name}`;
       return await this.#installation.beginTestOf(this.#runner, name, kind);
     });
@@ -90,14 +94,17 @@ export class TestFile {
   async #endTest(task: RunnerTestCase, earlierErrors: number): Promise<void> {
     // if it could not begin, that is already its error
     const test = await this.#tests.get(task)?.catch(() => undefined);
-    const error = task.result?.errors?.[earlierErrors];
+    const errors = task.result?.errors?.slice(earlierErrors) ?? [];
+    const [error] = errors;
+    // this must not contain the reasons, which are Keyspan's words and not the program's
+    const failure = error && canPass(task) ? describeFailure(errors) : undefined;
     const reasons = error && (await test?.refusals().catch(() => ''));
     if (error && reasons) appendToError(error, reasons);
     this.#tests.delete(task);
     if (!test) return;
     await this.#change(async () => {
       try {
-        await test.stop({ passed: !error && canPass(task) });
+        await test.stop({ passed: !error && canPass(task), failure });
       } finally {
         // this saves half of the kit's time for most tests
         if (!isFollowedByTest(task)) await this.#beginHooks();

@@ -22,6 +22,7 @@ const reportRow = open({
   failure: name,
   result: name,
   required: optional(flag),
+  failedAttempt: optional(flag),
   reason: optional(anything),
   violation: optional(name),
   place: optional(text({ max: 4_096 })),
@@ -87,7 +88,7 @@ const hasStoppedRecovering = (saved: SavedRow, row: DrillRow): boolean =>
 function hasFailedAlike(saved: SavedRow, row: DrillRow): boolean {
   if (!saved.required && !['failed', 'hung'].includes(saved.result)) return false;
   if (saved.result !== row.result || saved.violation !== row.violation) return false;
-  if (saved.run?.code !== row.run?.code) return false;
+  if (saved.run?.code !== row.run?.code || saved.failedAttempt !== row.failedAttempt) return false;
   return hasServerExited(saved) === (row.symptom === 'server exits');
 }
 

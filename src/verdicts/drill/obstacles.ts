@@ -19,7 +19,8 @@ const NO_CALLS = `No call reached Keyspan in the normal run, so there is nothing
 const ALL_REFUSED =
   'Keyspan refused every request of the normal run, so there is nothing to drill.';
 
-const SET_UP_LEFT_OUT = "A drill leaves out the changes of the tests' set-up and tear-down.";
+const SET_UP_LEFT_OUT =
+  "To drill all calls of the tests' set-up and tear-down, add --include-set-up.";
 
 const ONLY_AWS = '  - the command uses only AWS. Name the failures with --only.';
 
@@ -97,14 +98,14 @@ function explainUnknownPlaces(drill: Drill, normal: ObservedRun): string | undef
 /** @param missed the values of `--call` that no failure hits */
 function explainNothingApplies(
   missed: readonly string[],
-  { calls, jceCalls, setUpChanges = {} }: ObservedRun,
+  { calls, jceCalls, sparedCalls = {} }: ObservedRun,
 ): string {
   const names = Object.keys(calls).map((call) =>
     jceCalls.includes(call) ? nameForJava(call) : call,
   );
   const list = [...new Set(names)].filter(Boolean).join(', ');
   const place = missed.length === 0 ? '' : `${printable(missed.join(', '))} among `;
-  const remark = Object.keys(setUpChanges).length > 0 ? ` ${SET_UP_LEFT_OUT}` : '';
+  const remark = Object.keys(sparedCalls).length > 0 ? ` ${SET_UP_LEFT_OUT}` : '';
   return `None of the failures applies to ${place}the command's calls: ${list}.${remark}`;
 }
 

@@ -15,7 +15,8 @@ export const formatExit = ({ code, signal }: { code: number; signal?: string | n
 export const formatPlace = ({ place, places }: DrillRow): string =>
   place ?? (places ? count(places.length, 'place') : '-');
 
-function formatOutcome({ result, run, unfinished, reason, stoppedCleanly }: DrillRow): string {
+function formatOutcome(row: DrillRow): string {
+  const { result, run, unfinished, reason, stoppedCleanly, failedAttempt } = row;
   if (!run) return 'not reached: the command makes no such call';
   switch (result) {
     case 'hung':
@@ -24,6 +25,7 @@ function formatOutcome({ result, run, unfinished, reason, stoppedCleanly }: Dril
       if (stoppedCleanly) return 'passed, stopped cleanly';
       return unfinished ? 'passed, but UNFINISHED' : 'passed';
     case 'failed':
+      if (failedAttempt) return 'FAILED, failed attempt';
       if (unfinished) return 'FAILED, unfinished';
       return run.code === 0 ? 'FAILED' : `FAILED, ${formatExit(run)}`;
     case 'not reached':
@@ -51,6 +53,7 @@ export const formatResult = (row: DrillRow): string =>
     formatRecovery(row),
     hasIgnoredList(row.unreadPages) && 'marker never followed',
     row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
+    row.phases && `in ${row.phases.join(' and ')}`,
     row.required && 'which --strict fails',
     row.accepted && 'as in the baseline',
   ]

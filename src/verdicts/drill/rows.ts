@@ -7,6 +7,8 @@ import type {
   UnreadPages,
 } from '../../protocol/keyspan/drill/drill.js';
 import { nameOperation } from '../../protocol/keyspan/drill/call-kinds.js';
+import type { FailedAttempt } from '../../protocol/keyspan/drill/drill-tests.js';
+import { PHASES, type Phase } from '../../protocol/keyspan/test-actions.js';
 import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
@@ -20,6 +22,7 @@ import {
 } from './advice.js';
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
+import { findFailedAttempt, warnOfFailedAttempts } from './judge/attempts.js';
 import { findDamage } from './judge/damage.js';
 import { findRefusedFallback } from './judge/fallback.js';
 import { isTerseTestFailure, showsError } from './judge/shown-error.js';
@@ -58,6 +61,8 @@ export interface DrillRow extends Verdict, Diagnosis {
   readonly places?: readonly string[] | undefined;
   /** only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;
+  /** those of the calls that were hit. Without `--include-set-up`, absent if all were a test's */
+  readonly phases?: readonly Phase[] | undefined;
   /** the first failed call; `of` is the number of such calls in the normal run */
   readonly injected?: (FiredFailure & { readonly of: number }) | undefined;
   /** absent if the failure does not apply to the command's calls, so that there was no run */
@@ -69,6 +74,8 @@ export interface DrillRow extends Verdict, Diagnosis {
   };
   /** set if the command exited with 0, but has done less work than in the normal run */
   readonly unfinished?: true | undefined;
+  /** set if the command exited with 0, but the test that got the failure had failed */
+  readonly failedAttempt?: true | undefined;
   /** with `--probe` */
   readonly probes?: Pick<Probes, 'sent' | 'failed' | 'lastFailure'> | undefined;
   /** set if it was not reached or is inconclusive, and `--strict` fails it for that */
@@ -132,7 +139,7 @@ export function describeFailure(failure: FailureName, repeat: string): DrillRow 
   return { failure, description, result: 'not reached', later: [], advice, repeat };
 }
 
-interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover' | 'probe'> {
+interface Runs extends Pick<DrillPlan, 'strict' | 'mustRecover' | 'probe' | 'includeSetUp'> {
   readonly run: ObservedRun;
   readonly normal: ObservedRun;
   /** that one and its repetitions */
@@ -161,9 +168,13 @@ function describeUnfinished(
 function findShownError(
   name: FailureName,
   { run, normal }: Runs,
+  attempt: FailedAttempt | undefined,
 ): { readonly showsError?: boolean; readonly isTerse?: boolean } {
-  if (!allowsStop(name) || run.code === 0 || run.fired?.error === undefined) return {};
-  const outputs = { run: run.log.whole.toString(), normal: normal.log.whole.toString() };
+  const hasStopped = run.code !== 0 || attempt !== undefined;
+  if (!allowsStop(name) || !hasStopped || run.fired?.error === undefined) return {};
+  // a runner need not print the failure of a test that it repeats
+  const shown = `${run.log.whole.toString()}\n${attempt?.failure ?? ''}`;
+  const outputs = { run: shown, normal: normal.log.whole.toString() };
   return {
     showsError: showsError(run.fired.error, outputs),
     isTerse: isTerseTestFailure(outputs.run),
@@ -183,12 +194,25 @@ function explainEarlyStop(name: FailureName, verdict: Verdict, runs: Runs): stri
   );
 }
 
+function joinWarnings(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
+  const hasPassed = verdict.result === 'passed';
+  const ofAttempts = hasPassed ? warnOfFailedAttempts(runs.run, runs.normals) : undefined;
+  return [findWarning(name, verdict, runs), ofAttempts].filter(Boolean).join(' ') || undefined;
+}
+
+function listPhases({ run: { hitPhases = [] }, includeSetUp }: Runs): Phase[] | undefined {
+  const isTelling = hitPhases.some((phase) => includeSetUp || phase !== 'test');
+  return isTelling ? PHASES.filter((phase) => hitPhases.includes(phase)) : undefined;
+}
+
 export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   const { name } = failure;
   const { run, normal, normals } = runs;
   const { fired, later, probes, hasStruckJce: isJava = false } = run;
   const missingWork = listMissingWork(run, normals);
-  const missing = describeUnfinished(name, run, missingWork);
+  // requests must fail while KMS is away
+  const failedAttempt = name === 'kms-away' ? undefined : findFailedAttempt(run, normals);
+  const missing = failedAttempt ? undefined : describeUnfinished(name, run, missingWork);
   // a server's changes depend on which of its requests were lost
   const compared = isForServer(runs) ? { hasSecondGrant: run.hasSecondGrant } : run;
   const isShared = (run.hitSites?.length ?? 0) > 1;
@@ -198,7 +222,8 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     recovery: isShared ? undefined : findRecovery(failure, run, normal),
     damage: findDamage(compared, normals, missingWork),
     fallback: findRefusedFallback(run, normals),
-    ...findShownError(name, runs),
+    failedAttempt,
+    ...findShownError(name, runs, failedAttempt),
   });
   const isJudged = verdict.result !== 'inconclusive' && verdict.result !== 'not reached';
   const unfinished = isJudged ? missing : undefined;
@@ -208,13 +233,15 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
     ...advise(name, verdict, runs),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
+    phases: listPhases(runs),
     run: summarizeRun(run),
     probes: probes && { sent: probes.sent, failed: probes.failed, lastFailure: probes.lastFailure },
     ...(unfinished !== undefined && { unfinished: true }),
+    ...(failedAttempt && { failedAttempt: true }),
     ...(isJava && { java: true }),
     unreadPages: fired && run.unreadPages,
     possibleRetry: judgeRepetition(runs),
     later,
-    warning: unfinished ?? findWarning(name, verdict, runs),
+    warning: unfinished ?? joinWarnings(name, verdict, runs),
   };
 }

@@ -32,8 +32,8 @@ async function runOnce(
   failure: PlannedFailure | undefined,
   defaultLimit: RunOptions,
 ): Promise<ObservedRun> {
-  const { runner, programs, timeout, tests } = drill;
-  const request = { programs, drill: { failure, isByTest: tests !== undefined } };
+  const { runner, programs, timeout, tests, includeSetUp: includesSetUp } = drill;
+  const request = { programs, drill: { failure, isByTest: tests !== undefined, includesSetUp } };
   if (drill.probe) {
     const prober = new Prober(drill, failure);
     const run = await runner.runCaptured(request, { drive: (server) => prober.drive(server) });

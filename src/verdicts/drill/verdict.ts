@@ -1,6 +1,7 @@
 // Decides what one run of a drill has shown (docs/guides/drill-your-program.md).
 import type { FailureName, PlannedFailure } from '../../protocol/keyspan/drill/drill.js';
 import { allowsStop, nameStoppingError } from '../../protocol/keyspan/drill/drill-errors.js';
+import type { FailedAttempt } from '../../protocol/keyspan/drill/drill-tests.js';
 import { countSuccesses } from './comparison.js';
 import type { Damage } from './judge/damage.js';
 import type { RefusedFallback } from './judge/fallback.js';
@@ -19,7 +20,12 @@ export interface Verdict {
   /** set if it has passed with an exit code other than 0, because it has shown the error */
   readonly stoppedCleanly?: true | undefined;
   /** the rule by which it has failed, unless its exit code or its missing work says that */
-  readonly violation?: Damage['violation'] | 'hidden error' | 'refused fallback' | undefined;
+  readonly violation?:
+    | Damage['violation']
+    | 'hidden error'
+    | 'refused fallback'
+    | 'unread state'
+    | undefined;
   /** names what `reason` or a row's advice says in words. Saved reports do not have it */
   readonly symptom?: 'server exits' | 'fails after recovering' | undefined;
 }
@@ -29,6 +35,8 @@ interface Demands extends Pick<DrillPlan, 'strict' | 'mustRecover'> {
   readonly recovery: Recovery | undefined;
   readonly damage?: Damage | undefined;
   readonly fallback?: RefusedFallback | undefined;
+  /** if set, the run counts as one that has not exited with 0 */
+  readonly failedAttempt?: FailedAttempt | undefined;
   /** whether the command's output shows the injected error */
   readonly showsError?: boolean;
   /** whether its test runner may have left the error out */
@@ -55,9 +63,13 @@ const STILL_WAITING =
   'The command ended while the program may still have been waiting for the answer. ' +
   'Let it send requests for longer than the time limit of that program.';
 
-const NEVER_LOOKED =
-  'The command never read the state, so it could not notice the failure. Let it wait for the ' +
-  'operation to end.';
+const NEVER_LOOKED = 'The command never read the state, so it could not notice the failure.';
+const RUNNER_RETRIED =
+  'The test that got the failure has failed, but the test runner exited with 0, as it does after ' +
+  'a retry. In production, no runner repeats the work.';
+const UNSEEN_FAILURE =
+  'The test that got the failure has failed, but the test runner exited with 0, and its kit ' +
+  "cannot see the test's error. Turn the runner's retries off for a drill.";
 const EXPECTED_ERROR =
   'Such requests fail in the normal run too, so a test may only have expected another error. Let ' +
   'the command print the error that it gets.';
@@ -91,13 +103,16 @@ export function findVerdict(failure: PlannedFailure, run: ObservedRun, demands: 
 /** A program may handle such a failure, or stop and say why. */
 function judgeStop({ name }: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
   if (run.isHung) return { result: 'hung' };
-  if (run.code === 0) {
+  const { failedAttempt } = demands;
+  if (run.code === 0 && !failedAttempt) {
     if (!demands.isUnfinished) return { result: 'passed' };
-    const isAware = name === 'request-refused' || run.hasReadState;
-    return isAware ? { result: 'failed' } : { result: 'inconclusive', reason: NEVER_LOOKED };
+    if (name === 'request-refused' || run.hasReadState) return { result: 'failed' };
+    return { result: 'failed', violation: 'unread state', reason: NEVER_LOOKED };
   }
   if (demands.fallback?.isBroken)
     return { result: 'failed', violation: 'refused fallback', reason: demands.fallback.reason };
+  if (failedAttempt && failedAttempt.failure === undefined)
+    return { result: 'inconclusive', reason: UNSEEN_FAILURE };
   if (demands.showsError) return { result: 'passed', stoppedCleanly: true };
   if (demands.expectsErrors) return { result: 'inconclusive', reason: EXPECTED_ERROR };
   if (demands.isTerse) return { result: 'inconclusive', reason: TERSE_TEST };
@@ -106,6 +121,8 @@ function judgeStop({ name }: PlannedFailure, run: ObservedRun, demands: Demands)
 
 function judgeExit(failure: PlannedFailure, run: ObservedRun, demands: Demands): Verdict {
   const { recovery, isUnfinished, mustRecover } = demands;
+  // the calls of the next attempt would look like a recovery
+  if (demands.failedAttempt && !run.isHung) return { result: 'failed', reason: RUNNER_RETRIED };
   if (run.unansweredRequest === 'waiting' && run.code === 0) {
     return { result: 'inconclusive', reason: STILL_WAITING };
   }

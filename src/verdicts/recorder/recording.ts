@@ -218,9 +218,11 @@ export class Recording {
       programs: this.#programs,
       folder,
       isByTest: request.isByTest === true,
+      includesSetUp: request.includesSetUp === true,
       findKms: () => faults.kmsResources,
     });
     this.#stops.push(tracer.listen((call) => drill.sites.finish(call)));
+    this.#stops.push(tests.attempts.listen((...failed) => drill.attempts.noteFailure(...failed)));
     faults.drill = drill;
     this.#stops.push(() => {
       faults.drill = undefined;

@@ -12,6 +12,7 @@ import type { ChangeKind, RestoreGuard } from '../../operator/snapshots/restore-
 import {
   isSameWorker,
   readWorkerTag,
+  type HookPhase,
   type Orphan,
   type TestRefusal,
   type UndoStep,
@@ -19,20 +20,21 @@ import {
   type Warned,
   type Worker,
 } from '../../protocol/keyspan/test-actions.js';
+import { Attempts, type Attempt, type AttemptStart } from './attempts.js';
 import { LoginSuspects } from './login-suspects.js';
 import { PendingRestores } from './pending-restores.js';
 import { SetUpPhases } from './set-up-phases.js';
 import { findSocketOwner } from './socket-owner.js';
 import { StrayRequests, type AnsweredRequest } from './stray-requests.js';
 
-interface NewTest extends Worker {
-  readonly name: string;
+interface NewTest extends AttemptStart {
   readonly isGroup: boolean;
   readonly isConcurrent?: boolean | undefined;
   readonly isSetUp?: boolean | undefined;
 }
 
 interface RunningTest extends NewTest {
+  readonly attempt: Attempt;
   readonly worker: ProcessIdentity;
   /** who will end it. Another worker takes over if the first one dies */
   owner: ProcessIdentity;
@@ -74,6 +76,7 @@ const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
  * has ended.
  */
 export class RunningTests implements RestoreGuard {
+  readonly attempts = new Attempts();
   readonly #tests = new Map<number, RunningTest>();
   /** the connections of recent requests. Their process is looked up only when it matters */
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
@@ -112,9 +115,15 @@ export class RunningTests implements RestoreGuard {
     return candidates.every(surrounds) ? newest.name : undefined;
   }
 
-  /** Whether a process is certain to be working for a runner's set-up or tear-down. */
-  isInSetUp(pid: number | undefined, ancestry?: readonly number[]): boolean {
-    return this.#phases.includes(pid, this.#all(), ancestry);
+  /** @returns undefined unless a process is certain to be working for set-up or tear-down */
+  findHookPhase(pid: number | undefined, ancestry?: readonly number[]): HookPhase | undefined {
+    return this.#phases.find(pid, this.#all(), ancestry);
+  }
+
+  /** The attempts that a process may be working for. Any test may use a process without tests. */
+  listAttempts(pid: number | undefined): Attempt[] {
+    const own = this.#listCandidates(pid);
+    return (own.length > 0 ? own : this.#listRunning()).map(({ attempt }) => attempt);
   }
 
   /** The test that has sent a request, if that is certain. */
@@ -189,9 +198,9 @@ export class RunningTests implements RestoreGuard {
         this.#restores.noteSteps(id, test, steps);
         return {};
       },
-      TestPhase: async ({ isSetUp, ...worker }) => {
+      TestPhase: async ({ phase, ...worker }) => {
         await settle?.();
-        this.#phases.mark(worker, { isSetUp });
+        this.#phases.mark(worker, phase);
         return {};
       },
       TestAbandon: async ({ owner }) => ({ orphans: this.#abandon(owner) }),
@@ -221,8 +230,10 @@ export class RunningTests implements RestoreGuard {
           abandoned: this.#abandoned,
         };
       },
-      TestEnd: async ({ id }) => {
+      TestEnd: async ({ id, failure }) => {
         await settle?.();
+        const attempt = this.#tests.get(id)?.attempt;
+        if (attempt && failure !== undefined) this.attempts.noteFailure(attempt, failure);
         this.#release(id);
         // the test keeps its claim during the reset
         await resetLogins();
@@ -275,6 +286,7 @@ export class RunningTests implements RestoreGuard {
     const worker = identify(given.pid);
     const test: RunningTest = {
       ...given,
+      attempt: this.attempts.begin(given),
       worker,
       owner: owner === worker.pid ? worker : identify(owner),
       accounts: new Set(),

@@ -190,7 +190,7 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
       all.map((one) => one.calls),
       Math.max,
     ),
-    setUpChanges: sumCounts(all.map(({ setUpChanges = {} }) => setUpChanges)),
+    sparedCalls: sumCounts(all.map(({ sparedCalls = {} }) => sparedCalls)),
     completed: sumCounts(all.map((one) => one.completed)),
     cleanUps: sumCounts(all.map(({ cleanUps = {} }) => cleanUps)),
     // nothing in the other installations is older than the run
@@ -198,6 +198,8 @@ function mergeDrills(all: Parts<DrillObservation>): DrillObservation {
     clusters: all[0].clusters,
     hasSecondGrant: all.some(({ hasSecondGrant }) => hasSecondGrant),
     hitSites: [...new Map(hitSites.map((site) => [toSiteId(site), site])).values()],
+    hitPhases: unite(hit.map(({ hitPhases = [] }) => hitPhases)),
+    failedAttempts: all.flatMap(({ failedAttempts = [] }) => failedAttempts),
     added: sumCounts(all.map((one) => ({ ...one.added }))),
     timeline: used.length === 1 ? used[0]?.timeline : undefined,
     // its indexes of sites hold only if no other installation has any

@@ -45,7 +45,14 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
   using run = new DrillRun(request.failure, {
     isByTest: request.isByTest,
     events: { faultEvent: () => undefined },
-    tests: { findName, findRepeatable: findName, isInSetUp: () => isInHook, hasSeenAny: true },
+    includesSetUp: request.includesSetUp,
+    tests: {
+      findName,
+      findRepeatable: findName,
+      findHookPhase: () => (isInHook ? 'set-up' : undefined),
+      listAttempts: () => [],
+      hasSeenAny: true,
+    },
     claim: () => true,
     clusters: { all: [] },
     findKms: () => ({

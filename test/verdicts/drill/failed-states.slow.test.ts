@@ -63,7 +63,7 @@ const SCRIPTS: [string, string, object][] = [
     'if ((await wait(read)) !== wanted) throw new Error("Login failed");',
     { result: 'failed', violation: 'hidden error' },
   ],
-  ['does not wait', '', { result: 'inconclusive' }],
+  ['does not wait', '', { result: 'failed', violation: 'unread state' }],
 ];
 
 test.each(

@@ -29,7 +29,8 @@ const PARTS = {
   tests: {
     findName: () => undefined,
     findRepeatable: () => undefined,
-    isInSetUp: () => false,
+    findHookPhase: () => undefined,
+    listAttempts: () => [],
     hasSeenAny: false,
   },
   claim: () => true,

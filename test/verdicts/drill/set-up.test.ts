@@ -25,7 +25,7 @@ test("no failure hits set-up's changes, its keys are visible, and the report say
   expect(coverage.places).toMatchObject({ tried: 2, total: 4 });
   expect(formatUntried(coverage)).toContain(
     "Not tried: CreateKey, ScheduleKeyDeletion in the tests' set-up and tear-down, and " +
-      'not-yet-visible for what is created there;',
+      'not-yet-visible for what is created there, which --include-set-up adds;',
   );
 });
 
@@ -43,20 +43,42 @@ test.each([{}, { exhaustive: true }])("a test's own key is drilled with %o", asy
   ]);
 });
 
+test("--include-set-up drills set-up's changes and new keys", async () => {
+  const suite = { tests: { a: withFixture('a') } };
+  const { rows, coverage } = await drillSuite(suite, { ...PLAN, includeSetUp: true });
+  expect(rows).toContain('not-yet-visible at Encrypt with new key 1 in runner: failed');
+  expect(rows).toContain('request-refused at ScheduleKeyDeletion with a in runner: passed');
+  expect(coverage.untried).toEqual([]);
+});
+
 test.each([
-  ['kms-away', 'kms:Encrypt', 'kms:CreateKey', false],
-  ['kms-away', 'kms:Encrypt', 'kms:GenerateDataKey', true],
-  ['kms-away', 'kms:Encrypt', 'kms:DescribeKey', true],
-  ['hsms-away', 'C_Sign', 'C_GenerateKeyPair', false],
-  ['hsms-away', 'C_Sign', 'C_DestroyObject', false],
-  ['hsms-away', 'C_Sign', 'C_UnwrapKey', true],
-  ['hsms-away', 'C_Sign', 'C_Sign', true],
-] as const)("whether %s, begun at %s, hits set-up's %s: %s", (name, first, later, isHit) => {
+  ['kms:CreateKey', []],
+  ['kms:GenerateDataKey', ['set-up', 'tear-down']],
+  ['kms:DescribeKey', ['set-up', 'tear-down']],
+  ['kms:ListAliases', ['set-up']],
+  ['C_GenerateKeyPair', []],
+  ['C_DestroyObject', []],
+  ['C_FindObjectsInit', ['set-up']],
+  ['C_FindObjects', ['set-up']],
+  ['C_GetAttributeValue', ['set-up']],
+  ['C_UnwrapKey', ['set-up', 'tear-down']],
+  ['C_Sign', ['set-up', 'tear-down']],
+])('an outage hits %s in %j, or in both with --include-set-up', (call, expected) => {
+  const phases = ['set-up', 'tear-down'];
+  expect(phases.filter((phase) => isHitByOutage(call, { phase }))).toEqual(expected);
+  expect(phases.every((phase) => isHitByOutage(call, { phase, includesSetUp: true }))).toBe(true);
+});
+
+function isHitByOutage(later: string, { phase, includesSetUp = false }): boolean {
+  const [name, first] = later.startsWith('kms:')
+    ? ['kms-away', 'kms:Encrypt']
+    : ['hsms-away', 'C_Sign'];
   const tests = { findName: () => undefined, findRepeatable: () => undefined };
   using run = new DrillRun(
     { name, ms: 60_000, targets: [{ call: first, nth: 1 }] },
     {
-      tests: { ...tests, isInSetUp: () => true },
+      tests: { ...tests, findHookPhase: () => phase, listAttempts: () => [] },
+      includesSetUp,
       claim: () => true,
       findKms: () => undefined,
       clusters: { all: [] },
@@ -64,5 +86,5 @@ test.each([
   );
   const call = (called: string): ApplicationCall => ({ name: called, program: 'runner' });
   expect(run.begin(call(first)).injection).toBeDefined();
-  expect(run.begin(call(later)).injection !== undefined).toBe(isHit);
-});
+  return run.begin(call(later)).injection !== undefined;
+}

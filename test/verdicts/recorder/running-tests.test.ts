@@ -96,7 +96,13 @@ test.each([
   ['both threads in hooks', THREADS, THREADS, true],
   ['one of two parallel tests in a hook', NESTED, [{ pid: 1 }], false],
 ])('whether %s is certain to be set-up', async (_, running, marked, expected) => {
-  expect((await enter(running, marked)).isInSetUp(1)).toBe(expected);
+  expect((await enter(running, marked)).findHookPhase(1)).toBe(expected ? 'set-up' : undefined);
+});
+
+test('a process is in tear-down only if all its threads are', async () => {
+  const [first, second] = THREADS.map((thread) => ({ ...thread, phase: 'tear-down' }));
+  expect((await enter(THREADS, [first, second])).findHookPhase(1)).toBe('tear-down');
+  expect((await enter(THREADS, [first, THREADS[1]])).findHookPhase(1)).toBe('set-up');
 });
 
 test("a hook's child is set-up, unless it may be serving another worker's test", async () => {
@@ -104,8 +110,8 @@ test("a hook's child is set-up, unless it may be serving another worker's test",
   onTestFinished(() => void shell.stdin.end());
   const child = Number(await once(shell.stdout, 'data'));
   const worker = { pid: shell.pid };
-  expect((await enter([worker], [worker])).isInSetUp(child)).toBe(true);
-  expect((await enter([worker, { pid: 2 }], [worker])).isInSetUp(child)).toBe(false);
+  expect((await enter([worker], [worker])).findHookPhase(child)).toBe('set-up');
+  expect((await enter([worker, { pid: 2 }], [worker])).findHookPhase(child)).toBeUndefined();
 });
 
 /** @param marked the workers that are in a hook */
@@ -114,6 +120,6 @@ async function enter(running: readonly object[], marked: readonly object[]) {
   const { TestBegin, TestPhase } = tests.handlers();
   for (const worker of running)
     await TestBegin({ owner: process.pid, isGroup: false, name: 'a', ...worker });
-  for (const worker of marked) await TestPhase({ ...worker, isSetUp: true });
+  for (const worker of marked) await TestPhase({ phase: 'set-up', ...worker });
   return tests;
 }

@@ -13,6 +13,8 @@ from typing import Any, Literal, Self
 from keyspan._botocore_data import share_botocore_data
 from keyspan._engine import Engine
 
+_FAILURE_CHARS_MAX = 32_768
+
 
 @dataclass(frozen=True)
 class Token:
@@ -245,23 +247,29 @@ class Keyspan:
 
     def begin_test(self, name: str) -> Keyspan:
         """Returns the installation for one test. Closing that undoes its kills and faults."""
-        return Keyspan(self._engine, self._engine.call("begin", name=name)["test"])
+        return self._begin(name=name)
+
+    def _begin(self, **params: object) -> Keyspan:
+        return Keyspan(self._engine, self._engine.call("begin", **params)["test"])
 
     def take_closing_line(self) -> str:
         """Says how many requests AWS would have refused, if any. Otherwise `close` prints that."""
         return str(self._engine.call("closingLine")["text"])
 
-    def close(self, *, passed: bool = True) -> None:
+    def close(self, *, passed: bool = True, failure: str | None = None) -> None:
         """Ends the test, or else leaves the installation, which stops if nothing else uses it.
 
         If the test has `passed`, this raises KeyspanError for a fault that never fired, and for
-        made-up credentials that have bypassed the test's account.
+        made-up credentials that have bypassed the test's account. Pass the errors of a failed
+        test as `failure`, so that a drill sees them even if the runner repeats the test.
         """
         __tracebackhide__ = True
         if self._test is None:
             self._engine.close()
-        else:
+        elif failure is None:
             self._call("end", passed=passed)
+        else:
+            self._call("end", passed=False, failure=failure[:_FAILURE_CHARS_MAX])
 
     def __enter__(self) -> Self:
         return self

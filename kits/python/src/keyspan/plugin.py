@@ -11,6 +11,7 @@ import pytest
 from keyspan import Account, Keyspan, KeyspanError
 from keyspan._chosen_tests import ChosenTests, read_chosen_tests
 from keyspan._engine import Engine
+from keyspan._outcome import Outcome
 from keyspan._phases import Phases
 
 _PATH_OPTIONS = ("--seed", "--module")
@@ -63,7 +64,7 @@ class _Run:
         self._started: Keyspan | KeyspanError | None = None
         self._ending = contextlib.ExitStack()
         self._name = self._refused = ""
-        self._reports: list[pytest.TestReport] = []
+        self._outcome = Outcome()
         #: why the test must fail, although its code has passed
         self._idle_faults = ""
         self._closing_lines: list[str] = []
@@ -80,21 +81,20 @@ class _Run:
             pytest.fail(f"Keyspan did not start: {self._started}", pytrace=False)
         return self._started
 
-    def begin(self, installation: Keyspan) -> Keyspan:
+    def begin(self, installation: Keyspan, *, continues: bool = False) -> Keyspan:
         self._refused = self._list_refusals()
         try:
             self._ending.close()
         finally:
             self._ending.enter_context(installation.root.environment())
-        self.test = installation.begin_test(self._name)
+        self.test = installation._begin(name=self._name, continues=continues)
         self._ending.callback(self._end, self.test)
         return self.test
 
     def _end(self, test: Keyspan) -> None:
         self.test = None
-        was_called = any(report.when == "call" for report in self._reports)
         try:
-            test.close(passed=was_called and all(report.passed for report in self._reports))
+            test.close(passed=self._outcome.passed, failure=self._outcome.failure)
         except KeyspanError as error:
             if error.code not in ("KeyspanFaultNotFired", "KeyspanAccountBypassed"):
                 raise
@@ -110,7 +110,7 @@ class _Run:
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         self._name, self._refused = item.nodeid, ""
-        self._reports, self._idle_faults = [], ""
+        self._outcome, self._idle_faults = Outcome(), ""
         if "keyspan_session" in getattr(item, "fixturenames", ()):
             self.begin(self.start())
 
@@ -121,7 +121,7 @@ class _Run:
         finally:
             if self.test and request.scope != "function":
                 # its teardown follows some later test, and needs Keyspan without that test's faults
-                request.addfinalizer(lambda: self.begin(self.start()))
+                request.addfinalizer(lambda: self.begin(self.start(), continues=bool(self.test)))
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_teardown(self) -> None:
@@ -130,9 +130,9 @@ class _Run:
             pytest.fail(self._idle_faults, pytrace=False)
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self) -> Generator[None, Any, Any]:
+    def pytest_runtest_makereport(self, call: pytest.CallInfo[Any]) -> Generator[None, Any, Any]:
         report = yield
-        self._reports.append(report)
+        self._outcome.add(report, call)
         if report.failed and (refusals := self._list_refusals()):
             report.sections.append(("Keyspan", refusals))
             # JUnit reports and --show-capture=no leave out the report's sections

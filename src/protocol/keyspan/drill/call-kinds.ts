@@ -49,6 +49,10 @@ export const isAwsChange = (name: string): boolean =>
 export const isPlainChange = (name: string): boolean =>
   isAwsChange(name) || (isOneOf(PKCS11_CHANGES, name) && !PKCS11_KEY_USES.test(name));
 
+/** Whether a call belongs to a search. Libraries read the attributes of each object found. */
+export const isSearch = (name: string): boolean =>
+  name.startsWith('C_FindObjects') || name === ATTRIBUTE_READ;
+
 /** Whether a call is a cryptographic operation or a change, which no run may lose. */
 export const isWork = (name: string): boolean =>
   isAwsChange(name) ||

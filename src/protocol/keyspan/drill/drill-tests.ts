@@ -13,3 +13,12 @@ export interface TestCalls {
   /** by the calls' name, in their order. A site's index is that in the run's `sites` */
   readonly stretches: Readonly<Record<string, readonly Stretch[]>>;
 }
+
+/** An execution of a test that has failed, whether or not its runner has then repeated it. */
+export interface FailedAttempt {
+  readonly test: string;
+  /** whether the run's failure has hit a call that this attempt may have made */
+  readonly isHit: boolean;
+  /** if so: the text of its errors, unless its kit cannot see them */
+  readonly failure?: string | undefined;
+}

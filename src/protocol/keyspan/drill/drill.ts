@@ -3,8 +3,9 @@ import type { Counts } from '../../../core/counts.js';
 import type { ResourceState } from '../../../core/faults/application-faults.js';
 import { LIMITS } from '../../../core/limits.js';
 import { flag, int, list, object, oneOf, optional, text, type Infer } from '../../schema.js';
+import type { Phase } from '../test-actions.js';
 import { siteTarget, subjectId, type CountedSite, type Site } from './drill-sites.js';
-import type { TestCalls } from './drill-tests.js';
+import type { FailedAttempt, TestCalls } from './drill-tests.js';
 
 export const FAILURE_NAMES = [
   'hsm-dies',
@@ -53,6 +54,8 @@ export const drillRequest = object({
   failure: optional(plannedFailure),
   /** in a run of only some tests, a site has a test in place of its process */
   isByTest: optional(flag),
+  /** spares no call of a test runner's set-up and tear-down */
+  includesSetUp: optional(flag),
 });
 
 /** The calls after a failure that have the same name, result and session. */
@@ -162,8 +165,8 @@ export interface DrillObservation {
   readonly calls: Readonly<Record<string, number>>;
   /** the same for the installation that had the most, if there were several */
   readonly peakCalls?: Readonly<Record<string, number>>;
-  /** how many of the calls were changes of a runner's set-up or tear-down, which have no site */
-  readonly setUpChanges?: Counts | undefined;
+  /** how many of the calls were spared in a runner's set-up or tear-down, and have no site */
+  readonly sparedCalls?: Counts | undefined;
   /** how many of the calls took effect, even if their responses were lost */
   readonly completed: Readonly<Record<string, number>>;
   /** the same for installations that started after the last call to the one with the failure */
@@ -198,6 +201,9 @@ export interface DrillObservation {
   readonly testCalls?: TestCalls | undefined;
   /** in another run: each site at which the failure was injected */
   readonly hitSites?: readonly Site[] | undefined;
+  /** the phases of the calls that the failure has hit, if a kit has told the daemon of its tests */
+  readonly hitPhases?: readonly Phase[] | undefined;
+  readonly failedAttempts?: readonly FailedAttempt[] | undefined;
   /** the actions that returned a list, and not only what the request had named */
   readonly lists?: readonly string[] | undefined;
   /** the same for a kit's own clients, whose lists stay whole */

@@ -38,9 +38,10 @@ const listPlaces = (places: UntriedPlace[]): string => formatNames(places.map(fo
 const listCalls = (places: UntriedPlace[]): string => formatNames(places.map(formatCall));
 
 function describeSetUp(places: UntriedPlace[]): string {
-  const changes = `${listCalls(places)} in the tests' set-up and tear-down`;
+  const calls = `${listCalls(places)} in the tests' set-up and tear-down`;
   const creates = places.some(({ call }) => KMS_CREATIONS.test(call));
-  return creates ? `${changes}, and not-yet-visible for what is created there` : changes;
+  const spared = creates ? `${calls}, and not-yet-visible for what is created there` : calls;
+  return `${spared}, which --include-set-up adds`;
 }
 
 const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => string>> = {

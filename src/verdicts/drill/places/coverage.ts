@@ -123,7 +123,7 @@ export class Coverage {
   }
 
   #listSetUp(): UntriedPlace[] {
-    const calls = Object.keys(this.#normal.setUpChanges ?? {}).sort();
+    const calls = Object.keys(this.#normal.sparedCalls ?? {}).sort();
     return calls.map((call) => ({ ...this.#describeCall(call), reason: 'set-up' }));
   }
 

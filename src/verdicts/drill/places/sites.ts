@@ -20,7 +20,7 @@ const createSite = (call: string, count: number): CountedSite => ({
 
 function listSitesOfCall(call: string, normal: Normal): KnownSite[] {
   const seen = (normal.sites ?? []).filter((site) => site.call === call);
-  const drilledCalls = (normal.calls[call] ?? 0) - (normal.setUpChanges?.[call] ?? 0);
+  const drilledCalls = (normal.calls[call] ?? 0) - (normal.sparedCalls?.[call] ?? 0);
   const unseenCalls = drilledCalls - sum(seen.map(({ count }) => count));
   return unseenCalls > 0 ? [...seen, { ...createSite(call, unseenCalls), isUnseen: true }] : seen;
 }

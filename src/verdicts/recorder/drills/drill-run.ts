@@ -17,10 +17,12 @@ import type {
 import type { Drill, DrillStep } from '../../../operator/faults/call-faults.js';
 import { CLEANS_UP, isAwsChange, isOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import { OTHERS } from '../../../protocol/keyspan/record.js';
+import type { Phase } from '../../../protocol/keyspan/test-actions.js';
 import { RecoveryLog, type Relation } from './recovery-log.js';
 import { findPlace } from '../caller-counts.js';
 import { AwsChanges } from './aws-changes.js';
 import { DrilledKeys } from './drilled-keys.js';
+import { FailedAttempts } from './failed-attempts.js';
 import type { HsmTrouble } from './hsm-trouble.js';
 import type { ProgramFilter } from '../program-filter.js';
 import type { RunningTests } from '../running-tests.js';
@@ -30,7 +32,7 @@ import type { DrilledClusters } from './older-clusters.js';
 import { OwnFaults } from './own-faults.js';
 import type { Caller } from './process-order.js';
 import { ServiceErrors } from './service-errors.js';
-import { SetUpChanges } from './set-up-changes.js';
+import { SetUpCalls, type SetUpParts } from './set-up-calls.js';
 import { isPagedList, ShortPages } from './short-pages.js';
 import { Sites, type SitesParts } from './sites.js';
 import { Targets, type Claim } from './targets.js';
@@ -38,8 +40,11 @@ import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
 const PROCESSES_MAX = 100_000;
-/** The requests that show how a slow operation has ended. */
-const READS_STATE = /^(?:cloudhsm:DescribeClusters|kms:DescribeCustomKeyStores)$/;
+/** The request that shows how each slow operation has ended. */
+const STATE_READS: Readonly<Record<string, string>> = {
+  'cloudhsm:CreateHsm': 'cloudhsm:DescribeClusters',
+  'kms:ConnectCustomKeyStore': 'kms:DescribeCustomKeyStores',
+};
 
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
@@ -57,12 +62,15 @@ const getCurrentName = ({ programName, otherNames }: Caller): string | undefined
 const findCaller = (call: ApplicationCall): Caller =>
   (call.socket && findSocketOwner(call.socket)) ?? call;
 
-interface DrillParts extends SitesParts {
+interface DrillParts extends SitesParts, SetUpParts {
   readonly hsms: HsmTrouble;
   readonly clusters: DrilledClusters;
   readonly events: Pick<Events, 'faultEvent'>;
   readonly programs: ProgramFilter | undefined;
-  readonly tests: Pick<RunningTests, 'findName' | 'hasSeenAny' | 'findRepeatable' | 'isInSetUp'>;
+  readonly tests: Pick<
+    RunningTests,
+    'findName' | 'hasSeenAny' | 'findRepeatable' | 'findHookPhase' | 'listAttempts'
+  >;
   readonly claim: Claim;
 }
 
@@ -92,13 +100,15 @@ const IGNORED: Position = { nth: 0, relation: undefined };
 export class DrillRun implements Drill, Disposable {
   readonly keys: DrilledKeys;
   readonly sites: Sites;
+  readonly attempts = new FailedAttempts();
   readonly #failure: PlannedFailure | undefined;
   readonly #targets: Targets;
   readonly #injector: Injector | undefined;
   readonly #pages: ShortPages;
   readonly #changes: AwsChanges;
   readonly #ownFaults = new OwnFaults();
-  readonly #setUp: SetUpChanges;
+  readonly #setUp: SetUpCalls;
+  readonly #hitPhases = new Set<Phase>();
   readonly #errors = new ServiceErrors();
   readonly #tests: DrillParts['tests'];
   readonly #programs: ProgramFilter | undefined;
@@ -132,7 +142,7 @@ export class DrillRun implements Drill, Disposable {
     this.#changes = new AwsChanges(parts.findKms(), parts.clusters);
     this.#programs = programs;
     this.#tests = tests;
-    this.#setUp = new SetUpChanges(tests);
+    this.#setUp = new SetUpCalls(parts);
     const noteInjection = (call: ApplicationCall, action: string, effect: string): void => {
       events.faultEvent({ action, origin: ORIGIN, effect, requestId: call.requestId });
       this.#noteInjection(call, { call: action, nth: this.#counts.get(action) ?? 0 });
@@ -144,7 +154,7 @@ export class DrillRun implements Drill, Disposable {
     });
     const findRequest = (action: string): ApplicationCall | undefined => this.#findRequest(action);
     const isSetUp = (requestId: string): boolean =>
-      [...this.#running].some((call) => call.requestId === requestId && this.#setUp.has(call));
+      [...this.#running].some((call) => call.requestId === requestId && this.#setUp.spares(call));
     this.keys = new DrilledKeys(failure, { sites, targets, findRequest, isSetUp, noteInjection });
   }
 
@@ -157,7 +167,7 @@ export class DrillRun implements Drill, Disposable {
       beganAtMs: this.#beganAtMs,
       lastCallAtMs: this.#lastCallAtMs,
       calls: Object.fromEntries(this.#counts),
-      setUpChanges: this.#setUp.counts,
+      sparedCalls: this.#setUp.counts,
       completed: Object.fromEntries(this.#completed),
       ...changes,
       ...this.#errors.observation,
@@ -169,6 +179,8 @@ export class DrillRun implements Drill, Disposable {
       jceCalls: [...this.#jceCalls],
       ...this.sites.observation,
       hitSites: [...this.#targets.hitSites, ...shortened],
+      hitPhases: [...this.#hitPhases],
+      failedAttempts: this.attempts.all,
       lists: [...this.#pages.listed],
       kitLists: [...this.#pages.listedByKit],
       unreadPages: this.#pages.unread,
@@ -219,7 +231,7 @@ export class DrillRun implements Drill, Disposable {
 
   answer(call: ApplicationCall, request: ListRequest): Promise<object> {
     if (isAwsChange(call.name) && this.#isDrilled(call)) return this.#change(call, request);
-    const isAffected = isPagedList(call.name) && this.#isDrilled(call);
+    const isAffected = isPagedList(call.name) && this.#isDrilled(call) && !this.#setUp.spares(call);
     return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
   }
 
@@ -238,13 +250,13 @@ export class DrillRun implements Drill, Disposable {
     this.#noteProcess(caller);
     this.#ownFaults.begin(call, caller, options);
     if (nth > 0) this.#setUp.begin(call, caller);
-    if (this.#setUp.has(call)) this.sites.skip(call, caller);
+    if (this.#setUp.spares(call)) this.sites.skip(call, caller);
     else this.sites.begin(call, caller, { nth, hasOwnFault: this.#ownFaults.covers(call) });
     return { nth, relation: this.#relate(call) };
   }
 
   #isSpared(call: ApplicationCall): boolean {
-    return this.#ownFaults.covers(call) || this.#setUp.has(call);
+    return this.#ownFaults.covers(call) || this.#setUp.spares(call);
   }
 
   async #change(call: ApplicationCall, request: ListRequest): Promise<object> {
@@ -334,6 +346,7 @@ export class DrillRun implements Drill, Disposable {
   #noteInjection(call: ApplicationCall, site: FiredFailure): void {
     this.#injected.add(call);
     this.sites.noteInjection(call);
+    this.#noteHitTests(call);
     if (this.#failed) {
       const relation = this.#relate(call);
       const hitsSameProgram = relation === 'same process' || relation === 'new process';
@@ -348,6 +361,15 @@ export class DrillRun implements Drill, Disposable {
     const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin });
     this.#changes.older.noteFailure(call);
     this.#failed = { call, caller, fired, atMs: Date.now(), recovery, hasExited: false };
+  }
+
+  #noteHitTests(call: ApplicationCall): void {
+    const caller = findCaller(call);
+    const { program } = caller;
+    const attempts = this.#tests.listAttempts(typeof program === 'number' ? program : undefined);
+    this.attempts.noteHit(attempts);
+    const phase = this.#setUp.findPhase(call, caller);
+    if (phase || attempts.length > 0) this.#hitPhases.add(phase ?? 'test');
   }
 
   #findTest(call: ApplicationCall): string | undefined {
@@ -391,7 +413,7 @@ export class DrillRun implements Drill, Disposable {
     } else {
       if (!CLEANS_UP.test(call.name)) this.#hasContinued = true;
       if (call.isLengthQuery) return;
-      this.#hasReadState ||= READS_STATE.test(call.name);
+      this.#hasReadState ||= call.name === STATE_READS[this.#failed?.call.name ?? ''];
       this.#failed?.recovery.noteSuccess(call, relation);
       this.#noteRepetition(call);
     }
@@ -401,6 +423,8 @@ export class DrillRun implements Drill, Disposable {
   #mayBeRetry(call: ApplicationCall, relation: Relation): boolean {
     if (this.#failure?.name !== 'request-refused' || call.name !== this.#failed?.call.name)
       return false;
+    // later calls come from the test runner's retry, and not from the program's
+    if (this.attempts.hasHitFailed) return false;
     const isSameJob = relation === 'same process' || relation === 'new process';
     return isSameJob && this.#findTest(call) === this.#failed.fired.test;
   }

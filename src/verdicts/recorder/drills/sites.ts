@@ -131,8 +131,9 @@ export class Sites {
     else if (call.session) this.#pending.set(call.session, begun);
   }
 
-  /** Takes the place of `begin` for a change of a runner's set-up, which gets no site. */
+  /** Takes the place of `begin` for a spared call of a runner's set-up, which gets no site. */
   skip(call: ApplicationCall, caller: Caller): void {
+    if (!canFail(call.name)) return;
     this.#testLog?.noteCall(call.name, undefined, undefined);
     this.#skipped.set(call, this.#identify(caller, this.#findTest(caller)));
   }

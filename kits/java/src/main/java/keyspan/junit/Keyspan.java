@@ -21,6 +21,13 @@ public final class Keyspan implements AutoCloseable {
   private final Engine engine;
   private final Long test;
   private volatile boolean mayHavePassed = true;
+  private volatile String failure;
+
+  enum Phase {
+    SET_UP,
+    TEST,
+    TEAR_DOWN
+  }
 
   /** The settings for a client of the AWS SDK. */
   public record Aws(URI endpoint, String region, String accessKeyId, String secretAccessKey) {}
@@ -82,9 +89,10 @@ public final class Keyspan implements AutoCloseable {
   }
 
   /** Tells a drill whether this JVM is now running a method such as {@code @BeforeEach}. */
-  void markSetUp(boolean isSetUp) {
+  void mark(Phase phase) {
     if (engine.started.has("drill")) {
-      engine.call("phase", Map.of("setUp", isSetUp));
+      engine.call(
+          "phase", Map.of("setUp", phase != Phase.TEST, "tearDown", phase == Phase.TEAR_DOWN));
     }
   }
 
@@ -215,7 +223,7 @@ public final class Keyspan implements AutoCloseable {
       return;
     }
     try {
-      call("end", Map.of("passed", mayHavePassed));
+      call("end", failure == null ? Map.of("passed", mayHavePassed) : Map.of("failure", failure));
     } catch (KeyspanException error) {
       BuildTool.explain(error.getMessage());
       throw error;
@@ -225,6 +233,11 @@ public final class Keyspan implements AutoCloseable {
   /** Notes that the test has failed or was skipped, so its faults need not have fired. */
   void excuseFaults() {
     mayHavePassed = false;
+  }
+
+  /** Keeps a failed test's errors for a drill, because the build tool may repeat the test. */
+  void noteFailure(String text) {
+    failure = text;
   }
 
   /** One HSM of the cluster. It is back in service when the test has ended. */

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
+import keyspan.junit.Keyspan.Phase;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
@@ -100,21 +101,21 @@ public final class KeyspanExtension
   public void interceptBeforeEachMethod(
       Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
       throws Throwable {
-    runAsSetUp(call, context);
+    runAsHook(Phase.SET_UP, call, context);
   }
 
   @Override
   public void interceptAfterEachMethod(
       Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
       throws Throwable {
-    runAsSetUp(call, context);
+    runAsHook(Phase.TEAR_DOWN, call, context);
   }
 
   @Override
   public void interceptAfterAllMethod(
       Invocation<Void> call, ReflectiveInvocationContext<Method> any, ExtensionContext context)
       throws Throwable {
-    runAsTest(call, context);
+    runAsTest(() -> runInPhase(Phase.TEAR_DOWN, call, useInstallation(context)), context);
   }
 
   @Override
@@ -155,19 +156,27 @@ public final class KeyspanExtension
   }
 
   /** Keeps a drill's failures from the changes that a test's set-up or tear-down makes. */
-  private static void runAsSetUp(Invocation<Void> call, ExtensionContext context) throws Throwable {
-    Keyspan test = context.getStore(NAMESPACE).get(Keyspan.class, Keyspan.class);
-    test.markSetUp(true);
+  private static void runAsHook(Phase phase, Invocation<Void> call, ExtensionContext context)
+      throws Throwable {
+    runInPhase(phase, call, context.getStore(NAMESPACE).get(Keyspan.class, Keyspan.class));
+  }
+
+  private static Void runInPhase(Phase phase, Invocation<Void> call, Keyspan keyspan)
+      throws Throwable {
+    keyspan.mark(phase);
     try {
-      call.proceed();
+      return call.proceed();
     } finally {
-      test.markSetUp(false);
+      keyspan.mark(Phase.TEST);
     }
   }
 
   /** The failure may also be an assumption's, which skips the test. */
   private static void noteFailure(Throwable failure, Keyspan test, ExtensionContext context) {
     test.excuseFaults();
+    if (!Failures.isAssumption(failure)) {
+      test.noteFailure(Failures.describe(failure));
+    }
     excuseGroups(context);
     explain(failure, test, context);
   }
