@@ -28,6 +28,7 @@ import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
 import { sample } from '../support/sample.js';
 import { MANY_STEPS } from '../support/step.js';
 import { choose } from './chosen-tests.js';
+import { expectAttemptsJudged, REFUSING_DRILL } from './failed-attempts.js';
 import { PROTOCOL_SCENARIOS } from './protocol-scenarios.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
 import { expectHooksLeftOut, NORMAL_RUN } from './set-up-changes.js';
@@ -107,7 +108,8 @@ describe('the Python kit', () => {
     folder = createProject('python');
     const forTests = ['pytest==9.2.0', 'pytest-xdist==3.9.0', 'boto3==1.45.15', 'moto==5.2.7'];
     const neighbors = ['pyfakefs==6.3.2', 'freezegun==1.5.5', 'pytest-socket==0.8.1'];
-    tools = pypiPackages([...forTests, ...neighbors, 'mypy==2.5.0', 'ruff==0.17.9']);
+    const retries = 'pytest-rerunfailures==16.7';
+    tools = pypiPackages([...forTests, ...neighbors, retries, 'mypy==2.5.0', 'ruff==0.17.9']);
     extendEnvironment(tools, join(folder, 'venv'));
     await outputIn(folder, [bin('python'), '-m', 'pip', 'install', '--no-index', kits.wheel]);
   }, PACK_TIMEOUT_MS);
@@ -171,6 +173,18 @@ describe('the Python kit', () => {
     const pytest = [bin('python'), '-m', 'pytest', 'test_hooks.py'];
     await outputOfFailure(folder, [bin('keyspan'), ...NORMAL_RUN, ...pytest], { PATH });
     expectHooksLeftOut(folder);
+  });
+
+  test('shows a drill the attempts that have failed', MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', '--reruns=1', 'test_retried.py'];
+    await outputOfFailure(folder, [bin('keyspan'), ...REFUSING_DRILL, ...pytest], { PATH });
+    expectAttemptsJudged(folder);
+  });
+
+  test('requires the faults of a test that has skipped a subtest', MANY_STEPS, async () => {
+    const pytest = [bin('python'), '-m', 'pytest', '--keyspan-options=--hsms=1'];
+    const output = await outputOfFailure(folder, [...pytest, 'test_subtests.py'], { PATH });
+    expect(output.match(/(?<=^The fault for .*\[)\w+(?=\] never fired)/gm)).toEqual(['False']);
   });
 
   test('repeats only the tests that a drill needs, and in one process', MANY_STEPS, async () => {
@@ -239,6 +253,13 @@ describe('the Go kit', () => {
     expect(await run(choose(`${name}Other`))).toContain(`--- SKIP: ${name}`);
     expect(await run({})).toContain(`--- PASS: ${name}`);
     expect(await run(choose(`${name}/subtest`))).toContain(`--- PASS: ${name}`);
+  });
+
+  test('shows a drill the attempts that have failed', MANY_STEPS, async () => {
+    await outputIn(folder, [go, 'test', '-c', './retried'], env());
+    const twice = ['sh', '-c', './retried.test || ./retried.test'];
+    await outputOfFailure(folder, [keyspan(), ...REFUSING_DRILL, ...twice], env());
+    expectAttemptsJudged(folder, { seesErrors: false });
   });
 
   test('satisfies go vet and gofmt', MANY_STEPS, async () => {
@@ -323,6 +344,14 @@ describe('the Java kit', () => {
     const command = [keyspan(), ...NORMAL_RUN, ...mvn, 'surefire:test', '-Dtest=Hooks'];
     await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
     expectHooksLeftOut(folder);
+  });
+
+  test('shows a drill the attempts that have failed', MANY_STEPS, async () => {
+    // Surefire would print the errors itself
+    const quiet = ['--log-file=maven.log', '-Dsurefire.rerunFailingTestsCount=1', '-Dtest=Retried'];
+    const command = [keyspan(), ...REFUSING_DRILL, ...mvn, 'surefire:test', ...quiet];
+    await outputOfFailure(folder, command, { PATH, MAVEN_OPTS });
+    expectAttemptsJudged(folder);
   });
 
   test('does not share with the other jobs of a CI agent', MANY_STEPS, async () => {

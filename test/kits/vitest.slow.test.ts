@@ -12,6 +12,7 @@ import { sample } from '../support/sample.js';
 import { MANY_STEPS, step } from '../support/step.js';
 import { choose } from './chosen-tests.js';
 import { IDLE_FAULTS, SCENARIOS, type Runner } from './scenarios.js';
+import { expectAttemptsJudged, REFUSING_DRILL, RETRIED_TESTS } from './failed-attempts.js';
 import { expectHooksLeftOut, JAVASCRIPT_SUITE, NORMAL_RUN } from './set-up-changes.js';
 import { UnpackedTarball } from './vitest-project.js';
 
@@ -136,6 +137,19 @@ test.for(
     const vitest = ['node', VITEST, 'run', 'hooks/', '--globals', ...pool];
     await start(project, ['node', tarball.command, ...NORMAL_RUN, ...vitest]).ended;
     expectHooksLeftOut(project);
+  },
+);
+
+test.for(sample(VERSIONS, 1))(
+  'a drill sees the failed attempts with %s',
+  MANY_STEPS,
+  async ([, pool, wanted], context) => {
+    const project = await provide(wanted, context);
+    const imports = "import { connectKeyspan } from 'keyspan/testing';";
+    write(project, 'retried/own.spec.mjs', imports + RETRIED_TESTS);
+    const vitest = ['node', VITEST, 'run', 'retried/', '--globals', '--retry=1', ...pool];
+    await start(project, ['node', tarball.command, ...REFUSING_DRILL, ...vitest]).ended;
+    expectAttemptsJudged(project);
   },
 );
 

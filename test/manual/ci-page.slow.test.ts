@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { packageFile } from '../../src/core/package-file.js';
 import { choose } from '../kits/chosen-tests.js';
+import { expectAttemptsJudged, REFUSING_DRILL, RETRIED_TESTS } from '../kits/failed-attempts.js';
 import { expectHooksLeftOut, JAVASCRIPT_SUITE, NORMAL_RUN } from '../kits/set-up-changes.js';
 import { InstalledPackage, outputIn } from '../support/programs/installed-project.js';
 import { installTool } from '../support/programs/npm-tool.js';
@@ -310,6 +311,12 @@ describe('a program', () => {
     const drill = ['node_modules/.bin/keyspan', ...NORMAL_RUN, 'node', program, 'hooks'];
     await outputIn(project, drill, ONE_HSM).catch(String);
     expectHooksLeftOut(project);
+
+    const retried = `jest.retryTimes(1); ${JEST_HOOKS} ${RETRIED_TESTS}`;
+    writeFileSync(join(project, 'retried.test.js'), retried);
+    const refusing = ['node_modules/.bin/keyspan', ...REFUSING_DRILL, 'node', program, 'retried'];
+    await outputIn(project, refusing, ONE_HSM).catch(String);
+    expectAttemptsJudged(project);
 
     writeFileSync(join(project, 'reasons.test.js'), JEST_HOOKS + JEST_FAILURES);
     const words = `node ${program} reasons --json --outputFile results.json || true`;

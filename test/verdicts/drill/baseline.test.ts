@@ -79,3 +79,14 @@ test("a plain drill's baseline accepts a failure only at the places that it list
     expect(accepted.map(({ name }) => name)).toEqual([place]);
   }
 });
+
+test.each([
+  ['leaves the waiting to another job', { violation: 'unread state' }],
+  ['has failed an attempt', { failedAttempt: true }],
+])('a baseline of a job that %s does not accept one that ignores the failure', (_, saved) => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  const ignoring = { ...row('kms:ConnectCustomKeyStore', 'failed'), run: { code: 0 } };
+  const known = { ...ignoring, ...saved };
+  writeFileSync(path, JSON.stringify({ version: 1, rows: [known] }));
+  expect([known, ignoring].map(readDrillBaseline(path))).toEqual([true, false]);
+});

@@ -8,6 +8,7 @@ def key(keyspan_session):
     kms = keyspan_session.client("kms")
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     yield key
+    kms.list_grants(KeyId=key)
     kms.schedule_key_deletion(KeyId=key)
 
 
@@ -15,7 +16,9 @@ def key(keyspan_session):
 def kms(keyspan, key):
     kms = keyspan.client("kms")
     kms.create_alias(AliasName="alias/a", TargetKeyId=key)
+    kms.list_keys()
     yield kms
+    kms.list_aliases()
     kms.delete_alias(AliasName="alias/a")
 
 

@@ -23,6 +23,7 @@ class Hooks {
 
   @BeforeEach
   void createsAlias() throws Exception {
+    send("ListKeys", "{}");
     send("CreateAlias", "{'AliasName': 'alias/a', 'TargetKeyId': '" + key + "'}");
   }
 
@@ -33,19 +34,27 @@ class Hooks {
 
   @AfterEach
   void deletesAlias() throws Exception {
+    send("ListAliases", "{}");
     send("DeleteAlias", "{'AliasName': 'alias/a'}");
   }
 
   @AfterAll
   static void deletesKey() throws Exception {
+    send("ListGrants", "{'KeyId': '" + key + "'}");
     send("ScheduleKeyDeletion", "{'KeyId': '" + key + "'}");
   }
 
   private static String send(String action, String body) throws IOException, InterruptedException {
+    return send(aws, action, body);
+  }
+
+  static String send(Keyspan.Aws aws, String action, String body)
+      throws IOException, InterruptedException {
     Process curl =
         new ProcessBuilder(
                 "curl",
-                "-fsS",
+                "-sS",
+                "--fail-with-body",
                 "--aws-sigv4",
                 "aws:amz:" + aws.region() + ":kms",
                 "-u" + aws.accessKeyId() + ":" + aws.secretAccessKey(),
