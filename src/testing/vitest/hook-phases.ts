@@ -14,7 +14,9 @@ interface Hooks {
 
 /** The part of vitest's `TestRunner` that this file uses. It is new in vitest 4.1. */
 export interface SuiteHooks {
-  getSuiteHooks(suite: RunnerTestSuite): Record<'beforeAll' | 'beforeEach' | 'afterEach', Hooks>;
+  getSuiteHooks(suite: RunnerTestSuite): Record<'beforeEach' | 'afterEach', Hooks> & {
+    readonly beforeAll: { unshift(hook: () => Promise<void>): unknown };
+  };
 }
 
 export class HookPhases {
