@@ -2,7 +2,6 @@
 import { printable } from '../../../core/text/printable-text.js';
 import type { FailedAttempt } from '../../../protocol/keyspan/drill/drill-tests.js';
 import type { ObservedRun } from '../observed-run.js';
-import { formatNames } from '../places/coverage-text.js';
 
 type Run = Pick<ObservedRun, 'code' | 'probes' | 'failedAttempts'>;
 
@@ -21,16 +20,16 @@ export function findFailedAttempt(run: Run, normals: readonly Run[]): FailedAtte
   return failed.find(({ failure }) => failure !== undefined) ?? failed[0];
 }
 
-/** Names the failed attempts that may or may not be due to the failure. */
+/** Names the first failed attempt that may or may not be due to the failure. */
 export function warnOfFailedAttempts(run: Run, normals: readonly Run[]): string | undefined {
   if (findFailedAttempt(run, normals)) return undefined;
-  const doubtful = listHidden(run).filter(
+  const doubtful = listHidden(run).find(
     (attempt) => attempt.isHit || passesAtOnce(attempt, normals),
   );
-  if (doubtful.length === 0) return undefined;
-  const names = printable(formatNames(doubtful.map(({ test }) => test)));
+  if (!doubtful) return undefined;
+  const name = printable(doubtful.test);
   return (
-    `The command exited with 0, although an attempt of ${names} had failed. The drill cannot ` +
+    `The command exited with 0, although an attempt of ${name} had failed. The drill cannot ` +
     "tell whether its failure was the cause. Turn the test runner's retries off for a drill."
   );
 }
