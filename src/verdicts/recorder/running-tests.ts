@@ -232,9 +232,7 @@ export class RunningTests implements RestoreGuard {
       },
       TestEnd: async ({ id, failure }) => {
         await settle?.();
-        const attempt = this.#tests.get(id)?.attempt;
-        if (attempt && failure !== undefined) this.attempts.noteFailure(attempt, failure);
-        this.#release(id);
+        this.#end(id, failure);
         // the test keeps its claim during the reset
         await resetLogins();
         this.#forget(id);
@@ -350,6 +348,12 @@ export class RunningTests implements RestoreGuard {
 
   #listOthers(worker: Worker): RunningTest[] {
     return this.#all().filter((test) => !isSameWorker(test, worker));
+  }
+
+  #end(id: number, failure: string | undefined): void {
+    const attempt = this.#tests.get(id)?.attempt;
+    if (attempt && failure !== undefined) this.attempts.noteFailure(attempt, failure);
+    this.#release(id);
   }
 
   /** From now on, the test's failed logins do not count. */
