@@ -30,7 +30,6 @@ const RARE_OPTIONS = [
   'severe',
   'call',
   'place',
-  'include-set-up',
   'must-recover',
   'timeout',
   'probes',

@@ -53,6 +53,9 @@ const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> =
   'refused fallback':
     'Correct the request that the program sends after the error, and give that code a test. In ' +
     "another region, for example, it must name that region's key, and not the first one's ARN.",
+  'unread state':
+    'Read the state until the operation has ended, and look for DEGRADED or FAILED. Then try ' +
+    'again, or exit with a code other than 0 and print the state.',
   'hidden error':
     'Do not take an unexpected error for an answer, such as "not found" or "invalid". If the ' +
     "program cannot go on, print the error's code or message, or AWS's name for the state.",
@@ -111,7 +114,8 @@ export function suggestBaseline(
   row: Verdict & { readonly unfinished?: true | undefined },
 ): string[] {
   const { result, violation, unfinished } = row;
-  const mayBeIntended = violation ? violation === 'hidden error' : unfinished;
+  const isHarmless = violation === 'hidden error' || violation === 'unread state';
+  const mayBeIntended = violation ? isHarmless : unfinished;
   return result === 'failed' && mayBeIntended ? [ACCEPT_RESULT] : [];
 }
 

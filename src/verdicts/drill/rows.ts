@@ -57,7 +57,7 @@ export interface DrillRow extends Verdict, Diagnosis {
   readonly description: string;
   /** the call, key and process, unless the row has several places or no run */
   readonly place?: string | undefined;
-  /** the places of a row that has several. Such a row has always passed */
+  /** the places of a row that has several. Such a row has passed or is inconclusive */
   readonly places?: readonly string[] | undefined;
   /** only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;

@@ -60,14 +60,15 @@ const FIRST_STEPS: Partial<Record<FailureName, string>> = {
   'response-lost': 'Check whether the failed call has left a key or another change.',
 };
 
-function findSymptom({ result, symptom, probes, failure, run, recovery }: DrillRow): Symptom {
+function findSymptom(row: DrillRow): Symptom {
+  const { result, symptom, probes, failure, run, recovery, failedAttempt } = row;
   if (result === 'hung') return SYMPTOMS.hangs;
   if (symptom === 'server exits') return SYMPTOMS.serverExits;
   // these rows are not judged by their exit code
   if (probes) return hasNotRecovered(recovery) ? SYMPTOMS.neverRecovers : SYMPTOMS.losesRequests;
   if (failure === 'kms-away') return SYMPTOMS.neverRecovers;
 
-  if (run?.code !== 0) return SYMPTOMS.commandFails;
+  if (run?.code !== 0 || failedAttempt) return SYMPTOMS.commandFails;
   return hasNotRecovered(recovery) ? SYMPTOMS.givesUpSilently : SYMPTOMS.leavesWorkUndone;
 }
 
@@ -76,6 +77,7 @@ const VIOLATIONS: Readonly<Record<NonNullable<DrillRow['violation']>, string>> =
   'deleted key': 'The program deletes a key that it still needs',
   'changed state': 'The program leaves a key, an alias or a cluster in a wrong state',
   'refused fallback': "The program's fallback cannot work",
+  'unread state': 'The command exits with 0, but has not read the state',
   'hidden error': 'The command fails without showing the error',
 };
 
