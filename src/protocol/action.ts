@@ -17,7 +17,7 @@ interface Traits {
   readonly console?: 'read' | 'button';
   /** for HSM users: it names a cluster, so it needs no login */
   readonly namesCluster?: true;
-  /** for HSM users: it changes nothing, so it can be repeated */
+  /** it changes nothing, so an HSM user can repeat it */
   readonly isReadOnly?: true;
   /** for HSM users: it creates a key */
   readonly createsKey?: true;

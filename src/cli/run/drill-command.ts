@@ -28,6 +28,7 @@ const RARE_OPTIONS = [
   'max-runs',
   'exhaustive',
   'severe',
+  'program',
   'call',
   'place',
   'must-recover',

@@ -18,8 +18,11 @@ type Variables = Readonly<Record<string, string>>;
 const BUNDLE = /^ca-bundle-[\da-f]{16}\.pem$/;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Holds the user's own value, for another `env` and for `env --unset`. */
-const nameSaved = (name: TlsVariable): string => `KEYSPAN_SAVED_${name}`;
+/** These hold the user's own values, for another `env` and for `env --unset`. */
+const SAVED: Readonly<Record<TlsVariable, string>> = {
+  AWS_CA_BUNDLE: 'KEYSPAN_SAVED_AWS_CA_BUNDLE',
+  NODE_EXTRA_CA_CERTS: 'KEYSPAN_SAVED_NODE_EXTRA_CA_CERTS',
+};
 
 function isOwnValue(name: TlsVariable, environment: Environment): boolean {
   const path = readVariable(name, environment);
@@ -27,7 +30,7 @@ function isOwnValue(name: TlsVariable, environment: Environment): boolean {
 }
 
 const findUsersFile = (name: TlsVariable, environment: Environment): string | undefined =>
-  readVariable(isOwnValue(name, environment) ? nameSaved(name) : name, environment);
+  readVariable(isOwnValue(name, environment) ? SAVED[name] : name, environment);
 
 /**
  * Returns the TLS variables that add the CA in `variables` to what the environment trusts.
@@ -41,7 +44,7 @@ export function trustBothCas(variables: Variables, environment: Environment): Va
     const others = usersFile === undefined ? listDefaults(name) : readBundle(name, usersFile);
     return [
       [name, others.length > 0 ? writeBundle(ownCa, others) : ownCa],
-      [nameSaved(name), usersFile ?? ''],
+      [SAVED[name], usersFile ?? ''],
     ];
   });
   return Object.fromEntries(entries) as Variables;
@@ -79,7 +82,7 @@ export function undoTls(environment: Environment): {
   readonly unset: readonly string[];
 } {
   const variables: Record<string, string> = {};
-  const unset = TLS_VARIABLES.map(nameSaved).filter((name) => name in environment);
+  const unset = Object.values(SAVED).filter((name) => name in environment);
   for (const name of TLS_VARIABLES.filter((variable) => isOwnValue(variable, environment))) {
     const usersFile = findUsersFile(name, environment);
     if (usersFile === undefined) unset.push(name);

@@ -355,7 +355,7 @@ export const OPERATOR_ACTIONS = {
   ...PROXY_ACTIONS,
   ...REVIEW_ACTIONS,
   PolicyExplain: action(POLICY_QUESTION, returns<PolicyExplanation>(), { console: 'read' }),
-  PolicyExplainUse: action(USE_QUESTION, returns<UseAnswer>()),
+  PolicyExplainUse: action(USE_QUESTION, returns<UseAnswer>(), { isReadOnly: true }),
   ...XKS_ACTIONS,
   /** a token of the `softhsm` profile; without `pin`, its security officer must set one */
   TokenCreate: action(

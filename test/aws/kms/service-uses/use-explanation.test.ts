@@ -72,7 +72,8 @@ describe.each([
     const Policy = withRoot(select('resource-based policy'), owner);
     await at.call('PutKeyPolicy', { KeyId: key, Policy }, owner);
     const own = select('identity-based policy');
-    if (question.by) expect(own).toEqual([]);
+    // neither a service nor its linked role has policies that can be changed
+    expect(question.by ? own : []).toEqual([]);
     if (own.length > 0) {
       const PolicyDocument = toPolicy(own);
       await accounts.call('PutRolePolicy', { RoleName: 'app', PolicyName: 'p', PolicyDocument });
