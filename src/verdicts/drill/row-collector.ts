@@ -185,7 +185,7 @@ export class RowCollector {
     const repeat = this.#repeat({ name: row.failure, places: batch.places.map(namePlace) });
     const placed = { ...row, places: suspects.map(namePlace), repeat };
     const kept = keepOutput(placed, run, { name, logs: undefined });
-    this.#rows.get(row.failure)?.push(toInconclusive(kept));
+    this.#rows.get(row.failure)?.push(toInconclusive(kept, { isPartial: this.isPartial }));
   }
 
   #repeat(choice: RowChoice): string {

@@ -63,7 +63,7 @@ const STILL_WAITING =
   'The command ended while the program may still have been waiting for the answer. ' +
   'Let it send requests for longer than the time limit of that program.';
 
-const NEVER_LOOKED = 'The command never read the state, so it could not notice the failure.';
+const NEVER_LOOKED = 'The command never read the final state, so it could not notice the failure.';
 const RUNNER_RETRIED =
   'The test that got the failure has failed, but the test runner exited with 0, as it does after ' +
   'a retry. In production, no runner repeats the work.';

@@ -178,6 +178,8 @@ export class RunningTests implements RestoreGuard {
     };
     const clearDead = async (heir: number): Promise<Waiting | undefined> => {
       const dead = this.#listDead(heir);
+      // a runner may repeat such a test in a new worker
+      for (const [, { attempt }] of dead) this.attempts.noteFailure(attempt, '');
       const waiting = this.#handOver(dead, heir);
       if (dead.length > 0 && !waiting) await resetLogins();
       return waiting;

@@ -7,7 +7,6 @@ import { UNSIGNED } from '../../auth/callers/caller-keys.js';
 import { openSocketLookup } from '../../auth/client-end.js';
 import { parseArn } from '../../core/arn.js';
 import type { ClientSocket } from '../../core/faults/application-faults.js';
-import { isTestAccountKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import {
@@ -24,6 +23,8 @@ interface Test extends Worker {
   readonly name: string;
   readonly isGroup: boolean;
   readonly isSetUp?: boolean | undefined;
+  /** whether it stands for the tear-down of a wider scope, which follows a test */
+  readonly continues?: boolean | undefined;
   readonly accounts: ReadonlySet<string>;
   /** the one among them that the worker's variables name */
   readonly defaultAccount?: string | undefined;
@@ -64,14 +65,14 @@ export class StrayRequests {
     const { principal, credentials, origin } = request.caller;
     const id = credentials?.accessKeyId;
     const isVerified = credentials?.isUnverified !== true;
-    const isOfTest = isVerified && isTestAccountKeyId(id ?? '');
-    const endedTest = isOfTest ? this.#ended.get(principal.account) : undefined;
+    const endedTest = isVerified ? this.#ended.get(principal.account) : undefined;
     if (isVerified && id !== KNOWN_ACCESS_KEY.accessKeyId && endedTest === undefined) {
       if (this.#idle.size > 0) this.#noteNamed(request, running);
       return;
     }
     const isAffected = (test: Test): boolean => {
-      if (endedTest !== undefined) return true;
+      // the hooks of a wider scope may clean up after the tests, with their clients
+      if (endedTest !== undefined) return !test.isSetUp && !test.continues;
       // a valid key is a mistake only where the variables have another, which no client has used
       if (isVerified) return this.#idle.has(test.defaultAccount ?? '');
       if (test.accounts.size > 0) return true;
@@ -81,7 +82,7 @@ export class StrayRequests {
     if (!running.some(isAffected)) return;
     // an access key of twelve digits names its account
     if (running.some(({ accounts }) => accounts.has(principal.account))) return;
-    if (this.#noteNamed(request, running)) return;
+    if (endedTest === undefined && this.#noteNamed(request, running)) return;
     const accessKeyId = id === undefined || id === UNSIGNED ? undefined : discloseAccessKeyId(id);
     const action = `${request.service}:${request.action}`;
     const { tests, isWorkerKnown } = findSuspects(socket, origin?.userAgent, running);

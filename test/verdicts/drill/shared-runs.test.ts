@@ -55,7 +55,7 @@ test('a place that fails alone explains only the runs that had it', async () => 
 
 test('it also stays if the drill has no runs left to split it', async () => {
   const drilled = await drillSuite(createSuite('ab', Infinity, 'b'), { ...LOST, maxRuns: 1 });
-  expect(listDoubts(drilled)).toHaveLength(1);
+  expect(listDoubts(drilled)).toMatchObject([{ reason: expect.stringContaining('--max-runs') }]);
 });
 
 const readPlaces = (repeat: string): string[] =>

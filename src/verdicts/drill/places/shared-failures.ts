@@ -9,6 +9,9 @@ const SEVERAL_FAILURES =
   "Several failures in one run can use up a correct program's retries. If the output shows " +
   'another cause, look for a recovery that works only once, such as a flag that is never reset.';
 
+const NO_RUNS_LEFT =
+  'The drill had no runs left, so one of these places may fail alone. Raise --max-runs.';
+
 export interface SharedFailure {
   readonly trial: Trial;
   readonly row: DrillRow;
@@ -38,14 +41,17 @@ export class SharedFailures {
 }
 
 /** Turns the failed row of several places into one that only warns. */
-export function toInconclusive(row: DrillRow): DrillRow {
+export function toInconclusive(row: DrillRow, { isPartial }: { isPartial: boolean }): DrillRow {
+  const smaller = isPartial
+    ? 'the drill ended before it had found the cause'
+    : 'no run with fewer of them has failed';
   const summary =
     `A run with ${row.failure} at ${count(row.places?.length ?? 0, 'place')} ended as ` +
-    `"${formatResult(row)}", but no run with fewer of them has failed.`;
+    `"${formatResult(row)}", but ${smaller}.`;
   return {
     ...row,
     result: 'inconclusive',
-    reason: SEVERAL_FAILURES,
+    reason: isPartial ? NO_RUNS_LEFT : SEVERAL_FAILURES,
     warning: [summary, row.reason, row.warning].filter(Boolean).join(' '),
     violation: undefined,
     unfinished: undefined,

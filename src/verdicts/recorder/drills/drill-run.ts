@@ -14,6 +14,7 @@ import type {
   PlannedFailure,
   DrillObservation,
 } from '../../../protocol/keyspan/drill/drill.js';
+import { showsFailedState } from '../../../core/faults/failed-states.js';
 import type { Drill, DrillStep } from '../../../operator/faults/call-faults.js';
 import { CLEANS_UP, isAwsChange, isOperation } from '../../../protocol/keyspan/drill/call-kinds.js';
 import { OTHERS } from '../../../protocol/keyspan/record.js';
@@ -40,11 +41,6 @@ import { Timeline } from './timeline.js';
 
 const NO_RESPONSE = 'no response';
 const PROCESSES_MAX = 100_000;
-/** The request that shows how each slow operation has ended. */
-const STATE_READS: Readonly<Record<string, string>> = {
-  'cloudhsm:CreateHsm': 'cloudhsm:DescribeClusters',
-  'kms:ConnectCustomKeyStore': 'kms:DescribeCustomKeyStores',
-};
 
 function nameError(call: ApplicationCall, cause: unknown): string {
   if (cause instanceof DroppedResponse) return NO_RESPONSE;
@@ -229,10 +225,16 @@ export class DrillRun implements Drill, Disposable {
     if (this.#isDrilled(call)) this.#noteResult(call, this.#noteArrival(call, NO_FAULT), error);
   }
 
-  answer(call: ApplicationCall, request: ListRequest): Promise<object> {
-    if (isAwsChange(call.name) && this.#isDrilled(call)) return this.#change(call, request);
+  async answer(call: ApplicationCall, request: ListRequest): Promise<object> {
+    if (isAwsChange(call.name) && this.#isDrilled(call)) return await this.#change(call, request);
     const isAffected = isPagedList(call.name) && this.#isDrilled(call) && !this.#setUp.spares(call);
-    return isAffected ? this.#pages.answer(call, request) : request.perform(request.params);
+    const answer = await (isAffected
+      ? this.#pages.answer(call, request)
+      : request.perform(request.params));
+    if (this.#failed && this.#isDrilled(call)) {
+      this.#hasReadState ||= showsFailedState(this.#failed.call.name, answer);
+    }
+    return answer;
   }
 
   findS3Request(): ApplicationCall | undefined {
@@ -413,7 +415,6 @@ export class DrillRun implements Drill, Disposable {
     } else {
       if (!CLEANS_UP.test(call.name)) this.#hasContinued = true;
       if (call.isLengthQuery) return;
-      this.#hasReadState ||= call.name === STATE_READS[this.#failed?.call.name ?? ''];
       this.#failed?.recovery.noteSuccess(call, relation);
       this.#noteRepetition(call);
     }
