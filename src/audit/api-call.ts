@@ -10,6 +10,7 @@ import type { ErrorDetail, SignatureFault } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
+import type { RecordedFault } from '../protocol/audit-record.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
 
@@ -280,13 +281,14 @@ function listCertainBreaches(breaches: readonly RuleBreach[]): object[] | undefi
   return certain.length > 0 ? certain : undefined;
 }
 
-function formatAdditionalData(event: ApiCallEvent): string {
+function formatAdditionalData(event: ApiCallEvent, fault: RecordedFault | undefined): string {
   const { answer, newBackingKeyId, refusedBreach } = event;
   const reason = event.reason ?? refusedBreach?.reason;
   return JSON.stringify({
     reason: reason && cut(reason),
     note: event.note,
     denial: event.denial,
+    fault,
     awsWouldRefuse: event.breaches && listCertainBreaches(event.breaches),
     recipient: event.recipient,
     customKeyStoreId: event.keyStore?.customKeyStoreId,
@@ -323,7 +325,10 @@ export class CallRecords {
    * @param time the event time, with one-second precision
    * @returns the record without its closing brace
    */
-  format(event: ApiCallEvent, { time, eventId }: { time: string; eventId: string }): string {
+  format(
+    event: ApiCallEvent,
+    { time, eventId, fault }: { time: string; eventId: string; fault?: RecordedFault | undefined },
+  ): string {
     const { caller, principalId, service, action, requestId, isReadOnly } = event;
     let previous = this.#previous;
     if (
@@ -339,7 +344,7 @@ export class CallRecords {
       `{"eventVersion":"${VERSION}","userIdentity":${identity},"eventTime":"${time}",` +
       `"eventSource":"${service}.amazonaws.com","eventName":"${action}",${source},` +
       `${formatError(event)}"requestParameters":${request},"responseElements":${response},` +
-      `"additionalEventData":${formatAdditionalData(event)},` +
+      `"additionalEventData":${formatAdditionalData(event, fault)},` +
       `"requestID":"${requestId}","eventID":"${eventId}","readOnly":${isReadOnly},` +
       `"resources":[${resources.join(',')}],"eventType":"AwsApiCall",` +
       `"managementEvent":${!event.isDataEvent},"recipientAccountId":${account},` +

@@ -5,6 +5,7 @@ import { SEED_ACTION, type RuleBreach } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
 import type { ClientSocket } from '../core/faults/application-faults.js';
+import type { RecordedFault } from '../protocol/audit-record.js';
 import {
   CallRecords,
   refusalRecord,
@@ -109,12 +110,9 @@ export interface KeyStoreFailureEvent {
 }
 
 /** A fault that was injected into an application's call. */
-export interface FaultEvent {
+export interface FaultEvent extends RecordedFault {
   /** `C_Sign` or `kms:Decrypt` */
   readonly action: string;
-  /** `fault 3`, or `the drill` */
-  readonly origin: string;
-  readonly effect: string;
   readonly requestId?: string | undefined;
 }
 
@@ -205,6 +203,8 @@ export class Events {
   readonly onRecordStart: (() => void)[] = [];
   /** by their place; kept for the records that start after the seed */
   readonly seedBreaches = new BoundedMap<BreachEvent[]>(LIMITS.p11_check_findings_max);
+  /** by request id. A fault is injected before its request's record is written */
+  readonly #faults = new BoundedMap<RecordedFault>(LIMITS.audit_faulted_requests_max);
   readonly #log: AuditLog;
   readonly #clock: Clock;
   readonly metrics = new Metrics();
@@ -246,7 +246,8 @@ export class Events {
     this.#calls += 1;
     const time = this.#now();
     const eventId = this.getEventId(this.#calls);
-    const record = this.#records.format(event, { time: toSecond(time), eventId });
+    const fault = this.#faults.size > 0 ? this.#faults.get(event.requestId) : undefined;
+    const record = this.#records.format(event, { time: toSecond(time), eventId, fault });
     this.#log.writeLine(record, time);
     if (event.code !== undefined) this.#noteFailure(`${record}}`, event);
     for (const watcher of this.#callWatchers) watcher.noteRequest(event);
@@ -329,6 +330,8 @@ export class Events {
   }
 
   faultEvent(event: FaultEvent): void {
+    const { requestId, origin, effect, failsCall } = event;
+    if (requestId) this.#faults.set(requestId, { origin, effect, failsCall });
     this.#write('fault.injected', event);
   }
 

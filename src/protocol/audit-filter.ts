@@ -8,6 +8,7 @@ import {
   listCallerNames,
   listResourceNames,
   readErrorCode,
+  readFault,
   type AuditRecord,
 } from './audit-record.js';
 import { mentionsDenial } from './aws/denial-codes.js';
@@ -68,13 +69,16 @@ function listFilters(search: AuditFilter): Filter[] {
   return filters;
 }
 
+const mentionsCode = (line: string): boolean =>
+  line.includes('"errorCode":') || line.includes('"code":');
+
 const ERRORS: Filter = {
-  mayMatch: (line) => line.includes('"errorCode":') || line.includes('"code":'),
-  matches: (record) => readErrorCode(record) !== undefined,
+  mayMatch: (line) => mentionsCode(line) || line.includes('"failsCall":'),
+  matches: (record) => readErrorCode(record) !== undefined || readFault(record)?.failsCall === true,
 };
 
 const DENIALS: Filter = {
-  mayMatch: (line) => ERRORS.mayMatch(line) && mentionsDenial(line),
+  mayMatch: (line) => mentionsCode(line) && mentionsDenial(line),
   matches: (record) => mentionsDenial(readErrorCode(record) ?? ''),
 };
 

@@ -42,5 +42,22 @@ export function listActionNames(record: AuditRecord): string[] {
   return keepTexts([action ?? keepTexts([event, step ?? to]).join(' '), event]);
 }
 
+/** What an injected fault has done to a call. */
+export interface RecordedFault {
+  /** `fault 3`, or `the drill` */
+  readonly origin: string;
+  readonly effect: string;
+  /** set if the caller got an error or no response. Older records never have it */
+  readonly failsCall?: true | undefined;
+}
+
+/** A fault has a record of its own, and that of an AWS request repeats it. */
+export const readFault = (record: AuditRecord): RecordedFault | undefined =>
+  (record['event'] === 'fault.injected'
+    ? record
+    : (record['additionalEventData'] as AuditRecord | undefined)?.['fault']) as
+    | RecordedFault
+    | undefined;
+
 export const readErrorCode = ({ errorCode, code }: AuditRecord): string | undefined =>
   keepTexts([errorCode, code])[0];

@@ -1,5 +1,6 @@
 import { tryOr } from '../core/fallback.js';
 import { printable } from '../core/text/printable-text.js';
+import { readFault } from '../protocol/audit-record.js';
 
 export type Entry = Readonly<Record<string, unknown>>;
 
@@ -23,6 +24,7 @@ function formatCall(entry: Entry): string {
   const resources = (entry['resources'] ?? []) as Entry[];
   const about = resources.map(({ ARN }) => String(ARN).split(':').slice(5).join(':')).join(' ');
   const error = entry['errorCode'];
+  const fault = readFault(entry);
   const caller = type === 'Unknown' ? 'unknown' : String(arn).split(':').slice(4).join(':');
   // automatic actions of KMS have no caller and no result
   const isCall = entry['eventType'] !== 'AwsServiceEvent';
@@ -35,6 +37,7 @@ function formatCall(entry: Entry): string {
     outcome,
     reason,
     note,
+    fault && `${fault.origin}: ${fault.effect}`,
     ...(awsWouldRefuse as Entry[]).map(({ subject }) => `AWS would refuse: ${String(subject)}`),
     hsm,
     entry['machine'],

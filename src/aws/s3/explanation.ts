@@ -38,6 +38,12 @@ const BUCKET_ACTIONS = [
 ];
 const RESOURCE = /^(?:s3:\/\/|arn:aws[a-z-]*:s3:::)([^/]+)(?:\/(.+)?)?$/s;
 
+const KEY_UNCHECKED =
+  'The object does not exist. With SSE-KMS, reading it also needs kms:Decrypt on its key, ' +
+  'which was not checked';
+
+const isRead = ({ action }: PolicyQuestion): boolean => /^s3:GetObject(?:Version)?$/.test(action);
+
 const invalid = (message: string): KeyspanError => new KeyspanError('ValidationException', message);
 
 /**
@@ -68,6 +74,9 @@ export async function explainS3Access(
   const call = target && findKmsCall(question, target, content);
   if (!call && question.keyPolicy !== undefined) {
     throw invalid('No key policy takes part in this decision, because S3 does not call KMS.');
+  }
+  if (own.allowed && !content && isRead(question)) {
+    return { ...own, reason: `${own.reason}. ${KEY_UNCHECKED}`, isKeyUnchecked: true };
   }
   if (!call) return own;
   const kmsCaller = asKmsCaller(caller, target.bucket.region);
@@ -148,7 +157,7 @@ function findKmsCall(
   content: Content | undefined,
 ): PolicyQuestion | undefined {
   const stored = content?.encryption;
-  if (/^s3:GetObject(?:Version)?$/.test(question.action) && stored?.type === 'SSE-KMS') {
+  if (isRead(question) && stored?.type === 'SSE-KMS') {
     const encryptionContext = buildContext(target, { ...stored, bucketKey: !!stored.wrapped });
     return { ...question, action: 'kms:Decrypt', key: stored.keyArn, encryptionContext };
   }

@@ -24,8 +24,10 @@ export function searchWithAliases(directory: string, listTargets: (alias: string
     const { console_audit_search_max_bytes: maxBytes } = LIMITS;
     return await logged.getOrCreate(key, () => findLoggedTargets(directory, key, maxBytes));
   }
-  return async (search: Search): Promise<AuditPage> =>
-    searchAudit(directory, { ...search, aliasTargets: await findTargets(search) });
+  return async (search: Search): Promise<AuditPage> => {
+    const aliasTargets = await findTargets(search);
+    return { ...(await searchAudit(directory, { ...search, aliasTargets })), aliasTargets };
+  };
 }
 
 /**

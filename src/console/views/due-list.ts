@@ -9,7 +9,6 @@ import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { DueKey } from '../../aws/kms/records/due-keys.js';
-import { simulatedMs } from '../../aws/kms/records/records.js';
 import type { DueItem } from '../../protocol/console/api.js';
 import type { ViewParts } from './console-parts.js';
 
@@ -23,11 +22,13 @@ export function listDue({ kms, hsms, steady, rewound }: ViewParts): DueItem[] {
     return [{ atMs: takenAt(latest) + BACKUP_INTERVAL_MS, kind: 'backup', resource: id }];
   });
   const steps = clusters.flatMap(listSteps).filter(({ atMs }) => atMs > steady());
-  const keys = kms.jobs.listDueKeys(LIMITS.console_due_max).flatMap((due) => describeDue(kms, due));
+  const dueKeys = kms.jobs.listDueKeys(LIMITS.console_due_max);
+  const rotations = dueKeys.flatMap((due) => describeRotation(kms, due));
   const dated = [...nextBackups, ...steps].map((one) => ({ ...one, atMs: one.atMs - rewound() }));
   const backupEnds = hsms.jobs.purge.listEnds().map(describeEnd);
-  const all = [...keys, ...listWaitingPrimaries(kms), ...dated, ...backupEnds];
-  return all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
+  const all = [...rotations, ...listKeyEnds(kms), ...dated, ...backupEnds];
+  const earliest = all.sort((a, b) => a.atMs - b.atMs).slice(0, LIMITS.console_due_max);
+  return earliest.map((item) => ({ ...item, name: kms.inventory.listAliases(item.resource)[0] }));
 }
 
 const describeEnd = ({ record, atMs }: BackupEnd): DueItem => ({
@@ -44,22 +45,17 @@ const listSteps = ({ id, record, members }: RunningCluster): DueItem[] => [
   }),
 ];
 
-/** The jobs learn the date of such a key only when its last replica is gone. */
-const listWaitingPrimaries = ({ inventory }: Kms): DueItem[] =>
-  inventory
-    .listEnding()
-    .filter(({ key, goneAtMs }) => key.state === 'PendingReplicaDeletion' && goneAtMs < Infinity)
-    .map(({ key: { arn }, goneAtMs }) => {
-      const [name] = inventory.listAliases(arn);
-      return { atMs: goneAtMs, kind: 'deletion', resource: arn, name };
-    });
+/** The jobs' index has only the first date of each key, so these come from the keys themselves. */
+const listKeyEnds = ({ inventory }: Kms): DueItem[] =>
+  inventory.listEnding().flatMap(({ key: { arn: resource }, goneAtMs, expiryMs }) => {
+    const expiry: DueItem = { atMs: expiryMs, kind: 'expiry', resource };
+    const deletion: DueItem = { atMs: goneAtMs, kind: 'deletion', resource };
+    return [...(expiryMs < goneAtMs ? [expiry] : []), ...(goneAtMs < Infinity ? [deletion] : [])];
+  });
 
-function describeDue({ inventory }: Kms, due: DueKey): DueItem[] {
+function describeRotation({ inventory }: Kms, due: DueKey): DueItem[] {
   // a key that is past its deletion date cannot be found any more
   const key = tryOr(() => inventory.find(due.id, due, due), undefined);
-  if (!key) return [];
-  const isExpiry = simulatedMs(key.imported?.nextExpiry ?? 0) === due.atMs;
-  const scheduled = key.state === 'PendingDeletion' ? 'deletion' : 'rotation';
-  const [name] = inventory.listAliases(key.arn);
-  return [{ atMs: due.atMs, kind: isExpiry ? 'expiry' : scheduled, resource: key.arn, name }];
+  if (!key?.rotation || key.state === 'PendingDeletion') return [];
+  return [{ atMs: due.atMs, kind: 'rotation', resource: key.arn }];
 }

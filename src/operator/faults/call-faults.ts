@@ -176,7 +176,9 @@ export class CallFaults implements ApplicationFaults {
     const effect = state === undefined ? describeEffect(injection) : `ends as ${state}`;
     call.fault = formatInjection(origin, effect);
     const { name: action, requestId } = call;
-    this.#options.events.faultEvent({ action, origin, effect, requestId });
+    const isFailure = injection.action.do === 'error' || injection.action.do === 'drop';
+    const failsCall = (isFailure && state === undefined) || undefined;
+    this.#options.events.faultEvent({ action, origin, effect, failsCall, requestId });
     return state === undefined ? inject(injection, work) : this.#failLater(call, work);
   }
 

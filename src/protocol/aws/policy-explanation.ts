@@ -121,6 +121,12 @@ export interface DenialExplanation {
   readonly failsOnUnknownKey?: true;
 }
 
+/** Tells which of its two keys a ReEncrypt was denied for. */
+export const findDeniedKey = (
+  action: string,
+  denial: DenialExplanation | undefined,
+): string | undefined => (action === 'ReEncrypt' ? denial?.permission?.resource : undefined);
+
 /** A decision, with all evaluated statements. */
 export interface PolicyExplanation {
   readonly principal: string;
@@ -134,6 +140,8 @@ export interface PolicyExplanation {
   readonly denial?: DenialExplanation;
   /** the error with which KMS would refuse the request for its key's state, even if allowed */
   readonly stateRefusal?: string | undefined;
+  /** set if it is allowed, but a real request may also need a key that is not known yet */
+  readonly isKeyUnchecked?: true;
   /** the likely mistakes in the question's `keyPolicy` */
   readonly remarks?: readonly string[] | undefined;
   /** the KMS call behind an S3 action; the fields above cover both decisions */

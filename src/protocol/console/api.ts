@@ -88,6 +88,8 @@ export interface AuditPage {
   readonly newest: number;
   /** the number of older records that were asked for but not searched */
   readonly unsearched: number;
+  /** the ARNs of the keys that the filter's alias has stood for in this search */
+  readonly aliasTargets?: readonly string[];
 }
 
 export interface DueList {

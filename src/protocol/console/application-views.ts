@@ -1,6 +1,6 @@
 import type { Profile } from '../p11/mechanism-table.js';
 import { action, returns } from '../action.js';
-import { int, object, oneOf, optional, orElse } from '../schema.js';
+import { int, object, oneOf, optional, orElse, text } from '../schema.js';
 import { CHECK_TARGETS, type CheckReport, type TracePage } from '../keyspan/pkcs11-trace.js';
 
 const position = int({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -11,6 +11,8 @@ const position = int({ min: 0, max: Number.MAX_SAFE_INTEGER });
  */
 export const APPLICATION_VIEWS = {
   ApplicationList: action(object({}), returns<ApplicationList>()),
+  /** changes whenever one of the token's objects does, and needs no session */
+  TokenVersion: action(object({ serial: text({ max: 64 }) }), returns<{ version: string }>()),
   /** has no secrets */
   ConnectionShow: action(object({}), returns<Connection>()),
   ConnectionSecrets: action(object({}), returns<ConnectionSecrets>(), { console: 'button' }),

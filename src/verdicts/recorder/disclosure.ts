@@ -6,10 +6,11 @@ import type { ApiCallEvent } from '../../audit/api-call.js';
 import { isRoleKeyId } from '../../auth/callers/role-keys.js';
 import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
 import { LIMITS } from '../../core/limits.js';
-import type {
-  DenialExplanation,
-  PolicyCondition,
-  PolicyFix,
+import {
+  findDeniedKey,
+  type DenialExplanation,
+  type PolicyCondition,
+  type PolicyFix,
 } from '../../protocol/aws/policy-explanation.js';
 import { WITHHELD_VALUE, type Denial, type DenialRemedy } from '../../protocol/keyspan/denial.js';
 import type { Permission, Use } from './permissions/permission-set.js';
@@ -39,7 +40,7 @@ export function discloseDenial(
 ): Pick<Denial, 'resource' | 'reason' | 'remedy'> {
   const denial = event.denial as DenialExplanation | undefined;
   return {
-    resource: shortenName(event.resource),
+    resource: shortenName(findDeniedKey(event.action, denial) ?? event.resource),
     reason: shortenName(denial ? discloseReason(denial) : event.message) ?? '',
     remedy: denial && discloseRemedy(denial),
   };

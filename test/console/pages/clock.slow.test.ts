@@ -101,8 +101,13 @@ test('the backups that are listed are the ones that go', async () => {
   const listed = await dialog()
     .getByText(/^backup-/)
     .allTextContents();
+  const totals = `2 keys and ${listed.length} backups`;
+  expect
+    .soft(await dialog().getByRole('heading').innerText())
+    .toBe(`Advance the clock by 130d, and destroy ${totals}?`);
   await agree('Advance');
   await tab.sees('alias/filler-2', outcome());
+  expect.soft(await outcome().innerText()).toContain(`That has destroyed ${totals}:`);
   expect(
     await outcome()
       .getByText(/^backup-/)

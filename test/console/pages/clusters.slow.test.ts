@@ -2,6 +2,7 @@
 // @module-tag chrome
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';
 import type { Locator } from 'playwright-core';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { ConsolePage } from '../../support/daemon/console-page.js';
@@ -174,6 +175,32 @@ describe('initialization', () => {
     await link('add an HSM in a second zone').click();
     await tab.sees(`${cluster}, us-east-1, created by you`);
     await tab.press('Add HSM');
+  });
+
+  test('an HSM that has replaced a verified one is not verified', async () => {
+    await tab.go('initialization');
+    await tab.button('Create the cluster').click();
+    await tab.button('Create the HSM').click();
+    await tab.press('Verify the certificates');
+    await tab.press('Sign the CSR');
+    await tab.button('Initialize the cluster').waitFor();
+    const ClusterId = shownCluster();
+    const variables = await scene.json('keyspan env --json');
+    const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = variables;
+    const { endpoints, region, clusters } = await scene.json('keyspan status --json');
+    const credentials = { accessKeyId, secretAccessKey };
+    const cloudhsm = new CloudHSMV2({ endpoint: endpoints.aws, region, credentials });
+    const [hsm] = clusters.find(({ id }) => id === ClusterId).hsms;
+    await cloudhsm.deleteHsm({ ClusterId, HsmId: hsm.id });
+    await tab.button('Create the HSM').click();
+    await tab.page
+      .locator('[aria-current=step]')
+      .getByText(/^(Verify|Sign|Initialize) the/)
+      .first()
+      .waitFor();
+    expect(await step('Verify the HSM').getAttribute('aria-current')).toBe('step');
+    expect(await tab.page.getByText(`CN=HSM:${hsm.id}`).count()).toBe(0);
+    await run(`keyspan cluster delete ${ClusterId} --yes`);
   });
 
   test('the commands do the same, and the page follows them', { tags: 'aws-cli' }, async () => {

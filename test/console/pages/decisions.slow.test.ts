@@ -1,5 +1,6 @@
 // @module-tag chrome
 // The pages show what the daemon's rules decide, and do not work it out again.
+import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';
 
@@ -128,6 +129,34 @@ test('the clock lists a primary key that follows its replica', async () => {
   expect(await scene.run('keyspan key list')).not.toContain(KeyId);
 });
 
+test("the clock lists a key's deletion after its material's expiry, and its region", async () => {
+  const { tab, scene } = suite;
+  const call = (action: string, params: object) =>
+    scene.json(command(action, params, '--region eu-west-1'));
+  const { KeyId, Arn } = (await call('CreateKey', { Origin: 'EXTERNAL' })).KeyMetadata;
+  const wrapping = { WrappingAlgorithm: 'RSAES_OAEP_SHA_1', WrappingKeySpec: 'RSA_2048' };
+  const { PublicKey, ImportToken } = await call('GetParametersForImport', { KeyId, ...wrapping });
+  const key = createPublicKey({
+    key: Buffer.from(PublicKey, 'base64'),
+    format: 'der',
+    type: 'spki',
+  });
+  const EncryptedKeyMaterial = publicEncrypt(key, randomBytes(32)).toString('base64');
+  const { simulated } = await scene.json('keyspan clock show --json');
+  const ValidTo = Date.parse(simulated) / 1_000 + 86_400;
+  await call('ImportKeyMaterial', { KeyId, ImportToken, EncryptedKeyMaterial, ValidTo });
+  await call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  await tab.go('clock');
+  const rows = tab.page.locator('tbody tr', { hasText: KeyId });
+  await rows.first().waitFor();
+  expect(await rows.allTextContents()).toEqual([
+    expect.stringContaining(`Imported material expires${KeyId}eu-west-1`),
+    expect.stringContaining(`Key is destroyed${KeyId}eu-west-1`),
+  ]);
+  await scene.run(`keyspan key delete ${Arn} --cancel`);
+  await call('DeleteImportedKeyMaterial', { KeyId });
+});
+
 test('the clock stays if a deletion is scheduled just before its request', async () => {
   const { tab, scene } = suite;
   const { id } = await scene.json('keyspan key create --json');
@@ -155,6 +184,10 @@ test("a multi-Region key's deletion says what it waits for, and what it starts",
   ]) {
     await tab.go(`keys?key=${arn}`);
     await tab.sees(arn, tab.panel('Overview'));
+    expect((await tab.panel('Overview').innerText()).includes('Replica')).toBe(arn === replica);
+    expect(await tab.button('Rotate now').getAttribute('title')).toBe(
+      arn === replica ? 'A replica is rotated with its primary key.' : null,
+    );
     await tab.button('Schedule deletion').click();
     await tab.sees(consequence, dialog());
     await dialog().getByRole('button', { name: 'Cancel' }).click();

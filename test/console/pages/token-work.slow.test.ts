@@ -88,6 +88,38 @@ test("a token shows a key's attributes, and asks again for a PIN that has change
   await tab.button('salaries').waitFor();
 });
 
+test('a token shows the key that has replaced another', async () => {
+  const user = await fixture.open(token.slot, NEW_PIN);
+  const old = await createAes(user, 2, { [CKA.LABEL]: 'old' });
+  await tab.button('old').waitFor();
+  // the page must not see the moment at which the token has one object less
+  const { promise: released, resolve: release } = Promise.withResolvers<void>();
+  await tab.page.route('**/api/Token*', (route) => released.then(() => route.continue()));
+  await user.client.destroy(user.session, old);
+  await createAes(user, 3, { [CKA.LABEL]: 'new' });
+  release();
+  await tab.page.unrouteAll({ behavior: 'wait' });
+  await tab.button('new').waitFor({ timeout: 15_000 });
+  expect(await tab.button('old').count()).toBe(0);
+});
+
+test('the refusals have a sensitive value that a program needed, and no listing', async () => {
+  const listing = `${await readCommand('Use it')} --pin ${NEW_PIN}`;
+  const reading = listing.replace('--list-objects', '--read-object --type secrkey --label hidden');
+  const user = await fixture.open(token.slot, NEW_PIN);
+  await createAes(user, 4, { [CKA.LABEL]: 'hidden', [CKA.SENSITIVE]: true });
+  await tab.go('trace?view=calls');
+  await tab.sees(/^Live$/);
+  await run('bash', ['-c', listing]);
+  await tab.sees('C_Finalize', tab.panel('Calls'));
+  await link(/^Refusals/).click();
+  const refusals = tab.panel('Refusals').getByText('CKR_ATTRIBUTE_SENSITIVE');
+  await tab.panel('Refusals').waitFor();
+  expect(await refusals.count()).toBe(0);
+  await expect(run('bash', ['-c', reading])).rejects.toThrow('CKA_VALUE');
+  await expect.poll(() => refusals.count(), { timeout: 15_000 }).toBe(1);
+});
+
 test('a cleared trace stays cleared', async () => {
   await expect(fixture.open(token.slot, 'wrong')).rejects.toThrow('PIN_INCORRECT');
   await tab.go('trace?view=refusals');

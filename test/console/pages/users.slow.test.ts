@@ -69,6 +69,24 @@ test('a missed deletion is named', async () => {
   await startAbsent();
 });
 
+test("a form forgets the admin's password only when it has replaced that", async () => {
+  const { tab } = suite;
+  const field = tab.panel('Password').getByLabel('Password of the admin', { exact: true });
+  await asAdmin('create --username erin --role admin --password erin-password');
+  for (const [user, kept] of [
+    ['erin', adminPassword],
+    ['admin', ''],
+  ]) {
+    await tab.go(`users?user=${user}`);
+    await tab.sees(`--username ${user}`, tab.panel('Password'));
+    await submit('Password', { 'New password': 'another-password' });
+    await expect.poll(() => tab.field('New password').inputValue(), { timeout: 30_000 }).toBe('');
+    expect.soft(await field.inputValue()).toBe(kept);
+  }
+  adminPassword = 'another-password';
+  await asAdmin('delete --username erin --role admin');
+});
+
 test('a locked only admin is offered a backup, and no form', async () => {
   const { tab, scene } = suite;
   const backup = await scene.json('keyspan backup create --json');

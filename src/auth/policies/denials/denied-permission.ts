@@ -17,6 +17,10 @@ const REQUEST_KEYS = [
   'aws:source',
   'aws:vpcsourceip',
   'aws:securetransport',
+  'aws:currenttime',
+  'aws:epochtime',
+  'aws:tokenissuetime',
+  'aws:multifactorauthpresent',
 ];
 
 /** The record has the encryption context elsewhere, and a question looks up the others. */

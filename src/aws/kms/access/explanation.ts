@@ -55,7 +55,8 @@ export async function explainAccess(
   const remarks = draft && owner && listRemarks(kms.identities, owner, draft.document);
   return {
     ...shown,
-    ...(shown.allowed && newAlias && { reason: `${shown.reason}. ${KEY_UNCHECKED}` }),
+    ...(shown.allowed &&
+      newAlias && { reason: `${shown.reason}. ${KEY_UNCHECKED}`, isKeyUnchecked: true }),
     ...(!shown.allowed && { denial: shown.denial ?? explainChecks(checks) }),
     stateRefusal: key && findStateRefusal(key, getDeclaration(findAction(question.action))),
     remarks: caller.principal.type === 'Service' ? [...(remarks ?? []), OF_SERVICE] : remarks,

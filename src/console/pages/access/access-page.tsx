@@ -1,23 +1,28 @@
 import { Command } from '../components/command.js';
-import { TextArea, TextField } from '../components/fields.js';
+import { TextField } from '../components/fields.js';
 import { Empty, ErrorNotice, Page } from '../components/layout.js';
 import { useEdit } from '../components/edit.js';
+import { PairsField } from '../components/pairs-field.js';
 import { installation } from '../state/live.js';
 import { usePrincipals } from '../state/principals.js';
 import { useQuery } from '../state/query.js';
 import { params, setParams } from '../state/route.js';
 import { Decision } from './decision.js';
 import { addStatement, PolicyEditor } from './policy-editor.js';
-import { ACTIONS, formatCommand, readAction, readQuestion } from './question.js';
+import { ACTIONS, formatCommand, readAction, readQuestion, takesRegion } from './question.js';
 
 export function AccessPage() {
   const question = readQuestion(params.value, installation.value?.account ?? '');
-  const saved = useQuery('PolicyExplain', question);
   // for an S3 action, the key is the one that S3 would use
-  const keyName = question?.action.startsWith('s3:') ? saved.data?.kms?.resource : question?.key;
-  const shown = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName });
+  const isS3 = question?.action.startsWith('s3:');
+  const ofS3 = useQuery('PolicyExplain', isS3 ? question : undefined);
+  const keyName = isS3 ? ofS3.data?.kms?.resource : question?.key;
+  const region = isS3 ? undefined : question?.region;
+  const shown = useQuery('KeyShow', keyName === undefined ? undefined : { key: keyName, region });
   const key = shown.isOutdated ? undefined : shown.data;
   const edit = useEdit(key, 'policy');
+  const decided = useQuery('PolicyExplain', question, `${key?.arn} ${edit.saved}`);
+  const saved = { ...decided, isOutdated: [ofS3, shown, decided].some((one) => one.isOutdated) };
   const edited = useQuery(
     'PolicyExplain',
     question && key && { ...question, keyPolicy: edit.value },
@@ -30,7 +35,7 @@ export function AccessPage() {
       <div class="panel panel-body">
         <QuestionFields />
         {question && <Command text={formatCommand(question)} />}
-        <ErrorNotice error={saved.error} />
+        {!saved.isOutdated && <ErrorNotice error={saved.error} />}
       </div>
       {!question && (
         <div class="panel">
@@ -46,6 +51,7 @@ export function AccessPage() {
             saved={saved}
             drafted={edit.isEdited ? edited : undefined}
             remarks={edited.data?.remarks ?? []}
+            wasDenied={params.value['recorded'] === 'denied'}
             onAdd={
               key?.manager === 'CUSTOMER'
                 ? (statement) => edit.onInput(addStatement(edit.value, statement))
@@ -62,7 +68,8 @@ export function AccessPage() {
 function QuestionFields() {
   const bind = (name: string) => ({
     value: params.value[name] ?? '',
-    onInput: (text: string) => setParams({ [name]: text }),
+    // the audit record is about the question that the link has brought, and no other
+    onInput: (text: string) => setParams({ [name]: text, recorded: undefined }),
   });
   const found =
     useQuery('KeyList', { search: params.value['key']?.trim(), limit: 20 }).data?.keys ?? [];
@@ -102,20 +109,18 @@ function QuestionFields() {
             suggestions={keys}
             {...bind('key')}
           />
-          <TextArea
-            label="Encryption context"
-            placeholder="name=value"
-            rows={1}
-            {...bind('context')}
-          />
+          <PairsField label="Encryption context" placeholder="name=value" {...bind('context')} />
         </>
       )}
-      <TextArea
+      <PairsField
         label="Condition keys"
         placeholder="aws:SourceIp=::1"
-        rows={1}
+        isRepeatable
         {...bind('conditions')}
       />
+      {takesRegion(params.value) && (
+        <TextField label="Region" placeholder={region ?? ''} {...bind('region')} />
+      )}
     </div>
   );
 }

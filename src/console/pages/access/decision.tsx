@@ -26,31 +26,34 @@ interface DecisionProps {
   readonly drafted: Query<PolicyExplanation> | undefined;
   /** what is doubtful about the key policy in the editor */
   readonly remarks: readonly string[];
+  /** whether the question comes from the audit record of a denial */
+  readonly wasDenied: boolean;
   /** adds a statement to the key policy in the editor */
   readonly onAdd: ((statement: object) => void) | undefined;
 }
 
-export function Decision({ saved, drafted, remarks, onAdd }: DecisionProps) {
+export function Decision({ saved, drafted, remarks, wasDenied, onAdd }: DecisionProps) {
   const { data: explanation, isOutdated } = drafted ?? saved;
   if (!explanation || isOutdated) return <NoDecision isPending={isOutdated ?? false} />;
-  const { allowed, reason, denial, principal, kms } = explanation;
+  const { allowed, reason, denial, principal, kms, isKeyUnchecked } = explanation;
   const stateRefusal = explanation.stateRefusal ?? kms?.stateRefusal;
   const verdict = allowed ? 'Allowed' : 'Denied';
   const decided = drafted ? `${verdict} with your edit` : verdict;
+  const unchecked = isKeyUnchecked && 'no key was checked';
+  const caveat = allowed && (stateRefusal ? "refused for the key's state" : unchecked);
+  const current = saved.isOutdated ? undefined : saved.data;
+  const comparison = current && `Under the saved policy: ${current.allowed ? 'allowed' : 'denied'}`;
   return (
-    <Panel
-      title="Decision"
-      aside={drafted && `Under the saved policy: ${saved.data?.allowed ? 'allowed' : 'denied'}`}
-    >
-      {allowed && stateRefusal ? (
-        <Notice tone="warn" role="status">
-          <strong class="verdict">{decided}, but refused for the key's state</strong>
-          <p>{stateRefusal}</p>
-        </Notice>
-      ) : (
-        <Notice tone={allowed ? 'yes' : 'bad'} role="status">
-          <strong class="verdict">{decided}</strong>
-          <p>{denial?.reason ?? reason}</p>
+    <Panel title="Decision" aside={drafted && comparison}>
+      <Notice tone={caveat ? 'warn' : allowed ? 'yes' : 'bad'} role="status">
+        <strong class="verdict">{caveat ? `${decided}, but ${caveat}` : decided}</strong>
+        <p>{(allowed && stateRefusal) || (denial?.reason ?? reason)}</p>
+      </Notice>
+      {wasDenied && current?.allowed && (
+        <Notice tone="warn">
+          The saved policies allow it, but the audit log says that this request was denied. Either
+          something has changed since, or the denial depends on what the record lacks, such as a
+          session policy or a Referer header.
         </Notice>
       )}
       {remarks.map((remark) => (

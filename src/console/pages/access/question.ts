@@ -27,21 +27,25 @@ export function readAction(text = '') {
   };
 }
 
+type Fields = Readonly<Record<string, string | undefined>>;
+
+/** KMS is asked in the region that a key's ARN names. */
+export const takesRegion = ({ action, key = '' }: Fields): boolean =>
+  readAction(action).action.startsWith('s3:') || !key.trim().startsWith('arn:');
+
 /** The parameters of PolicyExplain. */
 export interface Question {
   readonly principal: string;
   readonly action: string;
   readonly resource: string | undefined;
   readonly key: string | undefined;
+  readonly region: string | undefined;
   readonly encryptionContext: Readonly<Record<string, string>>;
   readonly conditions: Readonly<Record<string, readonly string[]>>;
 }
 
 /** Returns undefined until a key or an action is chosen. */
-export function readQuestion(
-  fields: Readonly<Record<string, string | undefined>>,
-  account: string,
-): Question | undefined {
+export function readQuestion(fields: Fields, account: string): Question | undefined {
   const [principal, typed, key, resource] = ['principal', 'action', 'key', 'resource'].map(
     (name) => fields[name]?.trim() || undefined,
   );
@@ -56,23 +60,18 @@ export function readQuestion(
     action,
     resource: takesResource ? resource : undefined,
     key: takesKey ? key : undefined,
+    region: (takesRegion(fields) && fields['region']?.trim()) || undefined,
     encryptionContext: takesKey ? Object.fromEntries(parsePairs(fields['context'] ?? '')) : {},
     conditions: Object.fromEntries(conditions),
   };
 }
 
-export function formatCommand({
-  principal,
-  action,
-  resource,
-  key,
-  encryptionContext,
-  conditions,
-}: Question): string {
+export function formatCommand(question: Question): string {
+  const { principal, action, resource, key, region, encryptionContext, conditions } = question;
   const pairs = (option: string, name: string, values: readonly string[]): string[] =>
     values.map((value) => formatOptions({ [option]: `${name}=${value}` }));
   return [
-    sh`keyspan policy explain` + formatOptions({ as: principal, action, resource, key }),
+    sh`keyspan policy explain` + formatOptions({ as: principal, action, resource, key, region }),
     ...Object.entries(encryptionContext).flatMap(([name, value]) =>
       pairs('context', name, [value]),
     ),

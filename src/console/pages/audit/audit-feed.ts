@@ -17,6 +17,8 @@ export interface FeedRow extends AuditRow {
 interface Feed {
   /** tells the results of one search from those of the next */
   readonly id?: string;
+  /** the keys that the filter's alias stood for. For others, the log is searched afresh */
+  readonly targets?: string;
   readonly newest?: number;
   readonly rows?: readonly FeedRow[];
   /** the number of records that were skipped after the newest row */
@@ -50,7 +52,10 @@ export function useAuditFeed(
         ...(JSON.parse(filter) as typeof search),
         after: before.newest,
       });
-      if (isCurrent()) setFeed({ ...addPage(before, page), id });
+      if (!isCurrent()) return;
+      const targets = String(page.aliasTargets);
+      if (before.rows && targets !== before.targets) setRestarts(restarts + 1);
+      else setFeed({ ...addPage(before, page), id, targets });
     } catch (error) {
       const isLost = (error as ApiError).code === 'KeyspanConnection';
       if (isCurrent() && !isLost) setFeed({ ...before, error: error as ApiError });

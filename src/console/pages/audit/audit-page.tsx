@@ -147,7 +147,7 @@ const listColumns = (
   {
     title: 'Result',
     class: 'audit-result',
-    value: ({ error, awsWouldRefuse }) => error ?? awsWouldRefuse,
+    value: ({ error, fault, awsWouldRefuse }) => error ?? fault?.effect ?? awsWouldRefuse,
     cell: (row) => <Result row={row} />,
   },
   {
@@ -158,13 +158,15 @@ const listColumns = (
   },
 ];
 
-function Result({ row: { error, awsWouldRefuse } }: { row: FeedRow }) {
+function Result({ row: { error, fault, awsWouldRefuse } }: { row: FeedRow }) {
   if (error) return <Mark tone="bad">{error}</Mark>;
+  if (fault?.failsCall) return <Mark tone="bad">Failed by a fault</Mark>;
+  if (fault) return <Mark tone="warn">Hit by a fault</Mark>;
   return awsWouldRefuse ? <Mark tone="warn">AWS would refuse</Mark> : <span class="muted">OK</span>;
 }
 
 function RecordDetails({ row }: { row: FeedRow }) {
-  const { record, reason, explanation, awsWouldRefuse } = row;
+  const { record, reason, explanation, fault, awsWouldRefuse } = row;
   const text = JSON.stringify(record, null, 2);
   return (
     <div class="stack">
@@ -173,6 +175,7 @@ function RecordDetails({ row }: { row: FeedRow }) {
           {reason} {explanation && <a href={explanation}>Explain and fix it</a>}
         </Notice>
       )}
+      {fault && <Notice tone="warn">{`Injected by ${fault.origin}: ${fault.effect}.`}</Notice>}
       {awsWouldRefuse && (
         <Notice tone="warn">AWS would refuse this request, because {awsWouldRefuse}.</Notice>
       )}

@@ -3,9 +3,11 @@ import {
   listActionNames,
   listCallerNames,
   readErrorCode,
+  readFault,
   type AuditRecord,
+  type RecordedFault,
 } from '../../../protocol/audit-record.js';
-import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
+import { findDeniedKey, type DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { link } from '../state/route.js';
 
 /** A record in the words of the table. */
@@ -17,6 +19,7 @@ export interface AuditRow {
   /** a key is named by an alias only if the request used that alias */
   readonly resource: string;
   readonly error: string | undefined;
+  readonly fault?: RecordedFault | undefined;
   /** why it failed */
   readonly reason: string | undefined;
   /** why AWS would have refused a request that succeeded */
@@ -33,7 +36,10 @@ type Pairs = Readonly<Record<string, string | readonly string[]>>;
 interface CallRecord {
   readonly eventTime: string;
   readonly eventSource: string;
-  readonly userIdentity: { readonly arn?: string };
+  readonly eventName: string;
+  readonly awsRegion?: string;
+  readonly userAgent?: string;
+  readonly userIdentity: { readonly arn?: string; readonly invokedBy?: string };
   readonly resources?: readonly { readonly ARN: string }[];
   readonly requestParameters?: {
     readonly keyId?: string;
@@ -60,6 +66,7 @@ export const toRow = (record: AuditRecord): AuditRow => ({
   caller: shortenArn(listCallerNames(record)[0] ?? ''),
   action: listActionNames(record)[0] ?? '',
   error: readErrorCode(record),
+  fault: readFault(record),
   record,
   ...('eventName' in record
     ? describeCall(record as unknown as CallRecord)
@@ -74,8 +81,7 @@ const formatPairs = (pairs: Pairs = {}): string =>
 /** The Access page reads one `name=value` from each line, and would misread other pairs. */
 const isTypable = (pairs: Pairs = {}): boolean =>
   Object.entries(pairs).every(
-    ([name, values]) =>
-      name === name.trim() && !/[=\n]/.test(name) && !String(values).includes('\n'),
+    ([name, values]) => !/[=\n]/.test(name) && !String(values).includes('\n'),
   );
 
 function findContext({ requestParameters }: CallRecord, permission: string): Pairs | undefined {
@@ -88,7 +94,10 @@ function findContext({ requestParameters }: CallRecord, permission: string): Pai
 function linkToExplanation(call: CallRecord): string | undefined {
   const permission = call.additionalEventData?.denial?.permission;
   if (call.errorCode !== 'AccessDenied' || !permission) return undefined;
-  const { action, resource, conditions } = permission;
+  const { action, resource } = permission;
+  // the record of a service's call has that service's name in place of the user agent
+  const agent = call.userIdentity.invokedBy ? undefined : call.userAgent;
+  const conditions = { ...permission.conditions, ...(agent && { 'aws:UserAgent': agent }) };
   const [service] = action.split(':');
   // a call that S3 makes to KMS has a record of its own, with its encryption context
   if (call.eventSource !== `${service}.amazonaws.com`) return undefined;
@@ -97,7 +106,9 @@ function linkToExplanation(call: CallRecord): string | undefined {
   const question = {
     principal: call.userIdentity.arn,
     action,
+    region: call.awsRegion,
     conditions: formatPairs(conditions),
+    recorded: 'denied',
   };
   if (service === 's3') return link('access', { ...question, resource });
   if (service !== 'kms') return undefined;
@@ -108,8 +119,11 @@ function linkToExplanation(call: CallRecord): string | undefined {
   });
 }
 
-function nameResource({ requestParameters, resources }: CallRecord): string {
+function nameResource(call: CallRecord): string {
+  const { eventName, requestParameters, resources, additionalEventData } = call;
   const { keyId, customKeyStoreId } = requestParameters ?? {};
+  const deniedKey = findDeniedKey(eventName, additionalEventData?.denial);
+  if (deniedKey) return shortenArn(deniedKey);
   if (keyId?.includes('alias/')) return shortenArn(keyId);
   return shortenArn(resources?.at(-1)?.ARN ?? keyId ?? customKeyStoreId ?? '');
 }

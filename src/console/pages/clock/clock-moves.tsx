@@ -5,7 +5,7 @@ import { listLosses, type ClockEffects } from '../../../protocol/clock-status.js
 import type { Question } from '../components/action-button.js';
 import { defineAction, type Action } from '../state/actions.js';
 import { ApiError, call } from '../state/api.js';
-import { LossesAhead } from './losses.js';
+import { countLosses, LossesAhead } from './losses.js';
 
 export const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 } as const;
 export type Unit = keyof typeof UNIT_MS;
@@ -20,6 +20,7 @@ type Previewed = { readonly offsetMs: number; readonly digest: string } | undefi
 
 /**
  * @param define the daemon refuses the move unless the preview still holds
+ * @param question without its question mark
  * @returns the properties of the button or form that makes the move
  */
 function defineMove(
@@ -33,7 +34,8 @@ function defineMove(
     const { digest, ...effects } = await call('ClockPreview', { byMs: Math.max(0, aheadMs) });
     previewed = { offsetMs, digest };
     if (listLosses(effects).length === 0) return undefined;
-    return [question, <LossesAhead effects={effects} />];
+    const totals = effects.destroyed ? `, and destroy ${countLosses(effects.destroyed)}` : '';
+    return [`${question}${totals}?`, <LossesAhead effects={effects} />];
   };
   const run = (): Promise<ClockEffects> =>
     define(previewed)
@@ -61,5 +63,5 @@ export function advance(count: number, unit: Unit, question: string) {
 export function reset(offsetMs: number) {
   const define = (previewed: Previewed) =>
     defineAction('keyspan clock reset --force', 'ClockReset', { force: true, previewed });
-  return defineMove(define, "Reset the clock to the machine's time?", -offsetMs);
+  return defineMove(define, "Reset the clock to the machine's time", -offsetMs);
 }

@@ -1,5 +1,5 @@
 import { useEffect } from 'preact/hooks';
-import { shortenArn } from '../../../core/arn.js';
+import { parseArn, shortenArn } from '../../../core/arn.js';
 import { CONSOLE_LIMITS } from '../../../core/limits/console.js';
 import { KMS_LIMITS } from '../../../core/limits/kms.js';
 import type { DueItem } from '../../../protocol/console/api.js';
@@ -43,6 +43,7 @@ const listColumns = (nowMs: number): Column<DueItem>[] => [
     value: ({ resource, name }) => name ?? shortenArn(resource),
     cell: (item) => <Resource item={item} />,
   },
+  { title: 'Region', class: 'muted wide', cell: ({ resource }) => parseArn(resource)?.region },
   { title: 'Clock', class: 'end wide', cell: (item) => <AdvanceTo item={item} nowMs={nowMs} /> },
 ];
 
@@ -152,7 +153,7 @@ function Advance() {
       </p>
       <ActionForm
         submit="Advance the clock"
-        {...advance(count, unit, `Advance the clock by ${formatDuration(count * UNIT_MS[unit])}?`)}
+        {...advance(count, unit, `Advance the clock by ${formatDuration(count * UNIT_MS[unit])}`)}
         blocked={count === 0 && !problem && 'Enter an amount.'}
       >
         <div class="fields">
@@ -172,7 +173,7 @@ function AdvanceTo({ item, nowMs }: { item: DueItem; nowMs: number }) {
     <ActionButton
       class="quiet"
       label={`Advance to this: ${KINDS[kind]}, ${name ?? resource}`}
-      {...advance(minutes, 'm', `Advance the clock to ${target} UTC?`)}
+      {...advance(minutes, 'm', `Advance the clock to ${target} UTC`)}
     >
       Advance to this
     </ActionButton>

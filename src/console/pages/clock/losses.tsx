@@ -8,6 +8,7 @@ import {
   type NamedKmsKey,
 } from '../../../protocol/clock-status.js';
 import { lastPart, parseArn } from '../../../core/arn.js';
+import { capitalize } from '../../../core/text/capitalize.js';
 import { printableName } from '../../../core/text/printable-text.js';
 import { Notice } from '../components/layout.js';
 import { formatDateTime, plural } from '../state/format.js';
@@ -25,22 +26,27 @@ const nameBackup = ({ id, cluster, created }: NamedBackup) => (
   </li>
 );
 
-function LossList({ losses }: { losses: Partial<ClockLosses> }) {
-  const { keys = [], materials = [], backupDetails = [] } = losses;
-  const groups = [
+const groupLosses = ({ keys = [], materials = [], backupDetails = [] }: Partial<ClockLosses>) =>
+  [
     { title: plural(keys.length, 'key'), items: keys.map(nameKey) },
     {
-      title: `The imported material of ${plural(materials.length, 'key')}`,
+      title: `the imported material of ${plural(materials.length, 'key')}`,
       items: materials.map(nameKey),
     },
     { title: plural(backupDetails.length, 'backup'), items: backupDetails.map(nameBackup) },
   ].filter(({ items }) => items.length > 0);
+
+/** The totals come before a list, because its end may be out of sight. */
+export const countLosses = (losses: Partial<ClockLosses>): string =>
+  new Intl.ListFormat('en-GB').format(groupLosses(losses).map(({ title }) => title));
+
+function LossList({ losses }: { losses: Partial<ClockLosses> }) {
   return (
     // it may scroll, so the keyboard must be able to reach it
     <div class="losses" tabIndex={0} role="group" aria-label="Losses">
-      {groups.map(({ title, items }) => (
+      {groupLosses(losses).map(({ title, items }) => (
         <div key={title}>
-          <strong>{title}</strong>
+          <strong>{capitalize(title)}</strong>
           <ul class="mono">{items}</ul>
         </div>
       ))}
@@ -52,7 +58,10 @@ function LossList({ losses }: { losses: Partial<ClockLosses> }) {
 const Endangered = ({ effects: { postponed, overdueBackups } }: { effects: ClockEffects }) => (
   <>
     {postponed && (
-      <p>The store is an old copy, so these are only unusable. Adopting it destroys them:</p>
+      <p>
+        The store is an old copy, so these are only unusable. Adopting it destroys{' '}
+        {countLosses(postponed)}:
+      </p>
     )}
     {postponed && <LossList losses={postponed} />}
     {overdueBackups && (
@@ -76,13 +85,16 @@ export const LossesAhead = ({ effects }: { effects: ClockEffects }) => (
 
 export function LossesBehind({ effects }: { effects: ClockEffects }) {
   const { destroyed } = effects;
+  const outcome = destroyed
+    ? `That has destroyed ${countLosses(destroyed)}:`
+    : 'Nothing was destroyed.';
   const notice = useRef<HTMLDivElement>(null);
   // the button may have been far down the list
   useLayoutEffect(() => void notice.current?.scrollIntoView({ block: 'nearest' }), []);
   return (
     <div ref={notice} class="clock-outcome">
       <Notice tone={listLosses(effects).length > 0 ? 'warn' : 'ok'} role="status">
-        <p>The clock was moved. {destroyed ? 'That has destroyed:' : 'Nothing was destroyed.'}</p>
+        <p>The clock was moved. {outcome}</p>
         {destroyed && <LossList losses={destroyed} />}
         <Endangered effects={effects} />
       </Notice>

@@ -44,7 +44,7 @@ function describeRemoval(cluster: LiveCluster, id: string): string {
   if (hsms.length > 1) {
     const needed = countNeededHsms(hsms, id);
     const others = needed === 1 ? 'another HSM is' : `${needed} of the others are`;
-    return `The HSM and its token are removed if ${others} in service, with every key and user.`;
+    return `The cluster keeps its keys and users. The HSM is removed only if ${others} in service.`;
   }
   if (state !== 'ACTIVE') {
     return "The cluster's key goes with its first HSM, so the initialization starts again.";

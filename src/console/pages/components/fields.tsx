@@ -80,7 +80,8 @@ function useControl<E extends HTMLInputElement | HTMLTextAreaElement | HTMLSelec
     'aria-describedby': text ? errorId : undefined,
     'data-draft': draft && encodeURIComponent(draft),
     onInput: ({ currentTarget }: { currentTarget: E }) => {
-      if (refusal) failure.value = undefined;
+      // whichever field the error has blamed, it was about a request with other values
+      if (failure.value?.form ?? failure.value?.error.field) failure.value = undefined;
       onInput(currentTarget.value);
     },
   };
@@ -157,7 +158,7 @@ const Password = (props: {
 );
 
 /** Its error comes first, because below a tall field it would be out of sight. */
-export function TextArea(props: FieldProps & { rows: number }) {
+export function TextArea(props: FieldProps & { rows: number; children?: ComponentChildren }) {
   const { label, placeholder, required, rows } = props;
   const { control, error } = useControl<HTMLTextAreaElement>(props);
   return (
@@ -165,6 +166,7 @@ export function TextArea(props: FieldProps & { rows: number }) {
       <label for={control.id}>{label}</label>
       {error}
       <textarea {...NO_CORRECTIONS} {...{ placeholder, required, rows }} {...control} />
+      {props.children}
       <HiddenCharacters value={props.value} />
     </div>
   );

@@ -7,6 +7,7 @@ import { clusters } from '../state/live.js';
 import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 const CKR = 'CKR_DEVICE_ERROR CKR_SESSION_HANDLE_INVALID CKR_USER_NOT_LOGGED_IN CKR_DEVICE_REMOVED';
+const S3_ERRORS = 'SlowDown InternalError ServiceUnavailable';
 
 /** By the command's option. The first suggestion is the default, and any other name works too. */
 const TARGETS = {
@@ -93,8 +94,10 @@ export function AddFault() {
 
 function FaultForm({ target }: { target: string }) {
   const kind = target === 'action' || target === 'call' ? target : 'hsm';
-  const [calls, errors] = [TARGETS[kind].calls.split(' '), TARGETS[kind].errors.split(' ')];
-  const [operation, error] = [useField(calls[0]), useField(errors[0])];
+  const calls = TARGETS[kind].calls.split(' ');
+  const operation = useField(calls[0]);
+  const errors = (operation.value.startsWith('s3:') ? S3_ERRORS : TARGETS[kind].errors).split(' ');
+  const error = useField(errors[0]);
   const [effect, delay, when] = [useField('error'), useField('5000'), useField('before')];
   const [nth, times] = [useField('1'), useField('1')];
   const fields = Object.entries({ operation, effect, error, delay, when, nth, times });

@@ -4,7 +4,7 @@ import { ClusterState } from '../components/cluster-state.js';
 import { ClusterTabs } from '../components/cluster-tabs.js';
 import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
-import { Steps } from './steps.js';
+import { identifyHsms, Steps } from './steps.js';
 
 export function InitializationPage() {
   const customers = clusters.value.filter(({ isOwn }) => !isOwn);
@@ -35,7 +35,7 @@ export function InitializationPage() {
           isCurrent: !cluster,
         }}
       />
-      <Steps key={cluster?.id} cluster={cluster} />
+      <Steps key={identifyHsms(cluster)} cluster={cluster} />
     </Page>
   );
 }

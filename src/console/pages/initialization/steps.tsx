@@ -53,9 +53,13 @@ function countDone(
   return local.isSigned ? 4 : local.isVerified ? 3 : 2;
 }
 
+/** Certificates belong to an HSM, and a cluster that is not initialized can get another. */
+export const identifyHsms = (cluster: Cluster | undefined): string =>
+  `${cluster?.id} ${cluster?.hsms.map(({ id }) => id).join()}`;
+
 export function Steps({ cluster }: { cluster: Cluster | undefined }) {
   const [identity, setIdentity] = useState<CertificateReport>();
-  const draft = `certificates of ${cluster?.id}`;
+  const draft = `certificates of ${identifyHsms(cluster)}`;
   const [claim, setClaim] = useState(() => readJsonDraft(draft) as SignedCsr | undefined);
   const isVerified = identity?.checks.every(({ passed }) => passed) ?? false;
   const isInitialized = countDone(cluster, { isVerified, isSigned: true }) > 4;

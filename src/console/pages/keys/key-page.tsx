@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks';
 import { shortenArn } from '../../../core/arn.js';
 import { formatConstraints } from '../../../protocol/aws/grant-constraints.js';
 import type { GrantSummary, KeyDetails } from '../../../protocol/keyspan/key-actions.js';
@@ -21,9 +22,19 @@ import { Materials } from './materials.js';
 import { TryKey } from './try-key.js';
 import { Finding } from '../components/key-troubles.js';
 
+/** What Access is asked about a key of each usage. By default, it asks about `kms:Decrypt`. */
+const MAIN_ACTIONS: Readonly<Record<string, string>> = {
+  SIGN_VERIFY: 'kms:Sign',
+  GENERATE_VERIFY_MAC: 'kms:GenerateMac',
+  KEY_AGREEMENT: 'kms:DeriveSharedSecret',
+};
+
 export function KeyPage({ reference }: { reference: string }) {
   const { data: key, error } = useQuery('KeyShow', { key: reference });
   const trouble = useKeyTrouble(key);
+  const opened = useRef(key?.arn);
+  opened.current ??= key?.arn;
+  const question = key && { key: key.arn, action: MAIN_ACTIONS[key.usage] };
   const list = <a href={link('keys')}>All keys</a>;
   if (isUnknown(error)) return <NotFound noun="key" name={reference} list={list} />;
   return (
@@ -34,6 +45,12 @@ export function KeyPage({ reference }: { reference: string }) {
       actions={key?.manager === 'CUSTOMER' && <KeyButtons details={key} />}
     >
       <ErrorNotice error={error} />
+      {key && key.arn !== opened.current && (
+        <Notice tone="warn" role="alert">
+          The alias has moved, so this is another key. You had opened{' '}
+          <a href={link('keys', { key: opened.current })}>{opened.current}</a>.
+        </Notice>
+      )}
       {key?.stateWhenAvailable && (
         <Notice tone="off" role="status">
           The key will be {key.stateWhenAvailable} when its key store is connected.
@@ -51,7 +68,7 @@ export function KeyPage({ reference }: { reference: string }) {
           <div class="columns">
             <Panel
               title="Key policy"
-              aside={<a href={link('access', { key: key.arn })}>Test and edit it</a>}
+              aside={<a href={link('access', question)}>Test and edit it</a>}
             >
               <CodeBlock label="Key policy" text={indentPolicy(key.policy)} />
             </Panel>
@@ -68,6 +85,8 @@ const ManagedByAws = () => (
     <p class="muted">Only its service can use this key, and nobody can change or delete it.</p>
   </Panel>
 );
+
+const isReplica = (key: KeyDetails): boolean => key.multiRegion && !key.replicaRegions;
 
 function KeyButtons({ details: key }: { details: KeyDetails }) {
   const change = (action: string, command: string, more = {}) =>
@@ -92,7 +111,9 @@ function KeyButtons({ details: key }: { details: KeyDetails }) {
       <ActionButton
         action={change('RotateKeyOnDemand', sh`keyspan key rotate ${key.id}`)}
         blocked={
-          key.keyStore ? 'KMS cannot rotate a key in a custom key store.' : unusable || notSymmetric
+          (isReplica(key) && 'A replica is rotated with its primary key.') ||
+          (key.keyStore ? 'KMS cannot rotate a key in a custom key store.' : unusable) ||
+          notSymmetric
         }
       >
         Rotate now
@@ -147,7 +168,7 @@ function Overview({ details: key }: { details: KeyDetails }) {
           ],
           ['External key', key.externalKey && <code>{key.externalKey}</code>],
           ['Managed by', key.manager === 'AWS' && 'AWS'],
-          ['Multi-Region', key.multiRegion && 'Yes'],
+          ['Multi-Region', key.multiRegion && (isReplica(key) ? 'Replica' : 'Primary key')],
           ['Created', `${formatDateTime(key.created)} UTC`],
           [
             'Rotation',

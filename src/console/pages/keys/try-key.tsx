@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { tryOr } from '../../../core/fallback.js';
 import type { KeyDetails } from '../../../protocol/keyspan/key-actions.js';
 import { ActionButton } from '../components/action-button.js';
 import {
@@ -10,12 +11,13 @@ import {
   useUnsavedField,
 } from '../components/fields.js';
 import { FormButtons } from '../components/form-buttons.js';
+import { PairsField } from '../components/pairs-field.js';
 import { Panel } from '../components/layout.js';
 import { usePrincipals } from '../state/principals.js';
 import { Mark } from '../components/status.js';
 import { blameFields, type Action } from '../state/actions.js';
 import { callerAt, kmsAction } from '../state/callers.js';
-import { fromBase64, parsePairs, toBase64 } from '../state/format.js';
+import { parsePairs, plural, toBase64 } from '../state/format.js';
 
 /** A pair of KMS actions, and the names of their fields. */
 type Trial = readonly [
@@ -69,7 +71,7 @@ export function TryKey({ details: key }: { details: KeyDetails }) {
       <div class="fields">
         <TextField label="Caller" placeholder="the account's root" {...{ suggestions, ...as }} />
         {isSymmetric(key) ? (
-          <TextArea label="Encryption context" placeholder="name=value" rows={1} {...context} />
+          <PairsField label="Encryption context" placeholder="name=value" {...context} />
         ) : (
           <Choice label="Algorithm" choices={key.algorithms} {...algorithm} />
         )}
@@ -77,6 +79,13 @@ export function TryKey({ details: key }: { details: KeyDetails }) {
       <RoundTrip trial={trial} request={request} isEnabled={key.state === 'Enabled'} />
     </Panel>
   );
+}
+
+function describePlaintext(base64: string): string {
+  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+  const binary = `Decrypted ${plural(bytes.length, 'byte')}, in base64: ${base64}`;
+  return tryOr(() => `Decrypted: ${decoder.decode(bytes)}`, binary);
 }
 
 interface RoundTripProps {
@@ -91,7 +100,8 @@ function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
   const [outcome, setOutcome] = useState<{ readonly command: string; readonly text: string }>();
   const message = { [inputName]: toBase64(input.value) };
   const outputLabel = `${outputName}, in base64`;
-  const back = { ...(backward !== 'Decrypt' && message), [outputName]: output.value.trim() };
+  const unwrapped = output.value.replaceAll(/\s/g, '');
+  const back = { ...(backward !== 'Decrypt' && message), [outputName]: unwrapped };
   const mismatch = [
     outputLabel,
     'This was not made from that message with this key and algorithm.',
@@ -109,7 +119,7 @@ function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
   const checked = ({ Plaintext }: Result): void =>
     setOutcome({
       command: check.command,
-      text: Plaintext === undefined ? 'Valid' : `Decrypted: ${fromBase64(Plaintext)}`,
+      text: Plaintext === undefined ? 'Valid' : describePlaintext(Plaintext),
     });
   return (
     <>
@@ -132,7 +142,7 @@ function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
           {backward}
         </ActionButton>
         {/* an outcome is shown only while the same request would produce it */}
-        <span role="status">
+        <span class="verbatim" role="status">
           {isEnabled && outcome?.command === check.command && (
             <Mark tone="yes">{outcome.text}</Mark>
           )}

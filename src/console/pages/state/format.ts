@@ -43,17 +43,14 @@ export function formatDuration(ms: number): string {
 export const toBase64 = (text: string): string =>
   btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCodePoint(byte)).join(''));
 
-export const fromBase64 = (base64: string): string =>
-  new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
-
-/** Parses lines of `name=value`. A line without `=` has an empty value. */
+/** Parses lines of `name=value`. Nothing is trimmed. A line without `=` has an empty value. */
 export const parsePairs = (text: string): [name: string, value: string][] =>
   text
     .split('\n')
     .filter((line) => line.trim() !== '')
     .map((line) => {
       const [name = '', ...value] = line.split('=');
-      return [name.trim(), value.join('=')];
+      return [name, value.join('=')];
     });
 
 /** Indents a policy that was saved as one line. Any other keeps its author's layout. */

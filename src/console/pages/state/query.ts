@@ -25,24 +25,26 @@ export interface Query<T> {
   /** while new parameters are loading, this is still the previous result */
   readonly data?: T;
   readonly error?: ApiError;
-  /** whether the result is that of earlier parameters */
+  /** whether the result is that of earlier parameters, or of an earlier basis */
   readonly isOutdated?: boolean;
 }
 
 /**
  * Keeps the result of a reading action up to date.
  * @param params undefined to ask nothing
+ * @param basis stored data that the result depends on, and that the page shows beside it
  */
 export function useQuery<A extends ConsoleAction, P extends ConsoleRequest<A>>(
   action: A,
   params: Exact<P, ConsoleRequest<A>> | undefined,
+  basis?: string,
 ): Query<ConsoleResults[A]> {
   const [query, setQuery] = useState<Query<ConsoleResults[A]> & { body?: string }>({});
-  const wanted = JSON.stringify(params) as string | undefined;
+  const wanted = params === undefined ? undefined : JSON.stringify([params, basis]);
   const body = useSettled(wanted);
   useRepeated(REFRESH_MS, [action, body], async (isCurrent) => {
     if (body === undefined) return setQuery({});
-    const sent = JSON.parse(body) as NonNullable<typeof params>;
+    const [sent] = JSON.parse(body) as [NonNullable<typeof params>];
     const next: typeof query = await call<A, P>(action, sent).then(
       (data) => ({ data }),
       (error: ApiError) => ({ error }),

@@ -4,6 +4,7 @@ import type { TokenContents, TokenStatus } from '../../../protocol/keyspan/opera
 import { defineAction, type Action } from '../state/actions.js';
 import type { ApiError } from '../state/api.js';
 import { clusters } from '../state/live.js';
+import { useQuery } from '../state/query.js';
 
 export const OBJECTS_MAX = 1_000;
 /** `TokenShow` refuses nothing but a PIN. */
@@ -23,7 +24,7 @@ export const showToken = (
 
 /**
  * Reading objects needs a session on the token, so they are not polled. They are read again when
- * their number or an HSM's state changes. The PIN is kept until the page is left, or the token
+ * one of them or an HSM's state changes. The PIN is kept until the page is left, or the token
  * refuses it.
  */
 export function useTokenContents(token: TokenStatus, name: string) {
@@ -36,7 +37,9 @@ export function useTokenContents(token: TokenStatus, name: string) {
     return showToken(token, name).run();
   };
   const reading: Action<TokenContents> = { command, run: () => run().catch(readWithoutPin) };
+  const { data, isOutdated } = useQuery('TokenVersion', { serial: token.serial });
   useEffect(() => {
+    if (isOutdated) return undefined;
     let isCurrent = true;
     const outcome = reading.run().then(
       (contents) => ({ contents }),
@@ -44,7 +47,7 @@ export function useTokenContents(token: TokenStatus, name: string) {
     );
     void outcome.then((result) => isCurrent && setRead(result));
     return () => void (isCurrent = false);
-  }, [token.objects, login.pin, clusters.value]);
+  }, [data?.version, isOutdated, login.pin, clusters.value]);
   return {
     ...read,
     ...login,

@@ -57,6 +57,20 @@ export function useTraceFeed(wanted: CheckTarget): TraceFeed {
   return feed.value;
 }
 
+/**
+ * The daemon waits for a program's next call to tell a refused value from a mere listing. A program
+ * that gives up makes no such call, so its last one is added here.
+ */
+export function listRefusals({ calls, refusals }: TraceFeed): CallRow[] {
+  const lastCalls = new Map(calls.toReversed().map((one) => [one.application, one]));
+  const isListed = ({ application, time }: CallRow): boolean =>
+    refusals.some((one) => one.application === application && one.time === time);
+  const undecided = [...lastCalls.values()].filter(
+    (one) => one.rv === 'CKR_ATTRIBUTE_SENSITIVE' && !isListed(one),
+  );
+  return [...undecided, ...refusals].sort((a, b) => b.row - a.row);
+}
+
 export function clearTrace(): void {
   feed.value = { ...feed.value, ...EMPTY };
   call('TraceClear', {}).catch(noteError);

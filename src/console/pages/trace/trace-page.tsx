@@ -6,14 +6,15 @@ import { link, params } from '../state/route.js';
 import { OtherMachines } from '../tokens/other-machines.js';
 import { Calls } from './calls.js';
 import { Findings } from './findings.js';
-import { clearTrace, useTraceFeed, type TraceFeed } from './trace-feed.js';
+import { clearTrace, listRefusals, useTraceFeed, type TraceFeed } from './trace-feed.js';
 
 export function TracePage() {
   const { fips } = params.value;
   const live = useTraceFeed(fips === 'off' ? 'cloudhsm' : 'cloudhsm-fips');
   // the trace goes on while the lists stand still
   const [paused, setPaused] = useState<TraceFeed>();
-  const { calls, refusals } = paused ?? live;
+  const { calls } = paused ?? live;
+  const refusals = listRefusals(paused ?? live);
   const { report } = live;
   const firstView = useFirstView(live);
   const { view = firstView } = params.value;

@@ -65,6 +65,7 @@ export function ChangePassword({ target, ...props }: FormProps & { target: CliUs
           changeUser('change-password', admin, { ...target, password: password.value })
         }
         onDone={password.reset}
+        passwordOf={target.username}
       >
         <NewPasswordField label="New password" {...password} />
       </AdminForm>
@@ -92,11 +93,14 @@ interface AdminFormProps extends FormProps {
   readonly submit: string;
   readonly change: (admin: Admin) => Action;
   readonly blocked?: string | false;
+  /** the user whose password the change replaces */
+  readonly passwordOf?: string;
   readonly children: ComponentChildren;
 }
 
 /** A form for a change that an admin makes, who is logged in only while it runs. */
-function AdminForm({ cluster, report, change, blocked, children, ...form }: AdminFormProps) {
+function AdminForm(props: AdminFormProps) {
+  const { cluster, report, change, blocked, children } = props;
   const admins = (report.users ?? []).filter(({ role }) => role === 'admin');
   const unlocked = admins.filter(({ locked }) => locked !== 'true').map((one) => one.username);
   const name = useChoice(unlocked.includes('admin') ? 'admin' : unlocked[0]);
@@ -106,7 +110,11 @@ function AdminForm({ cluster, report, change, blocked, children, ...form }: Admi
   const approvals = Math.max(...(report.quorum ?? []).map(({ value }) => value.user));
   return (
     <ActionForm
-      {...form}
+      submit={props.submit}
+      onDone={() => {
+        if (username === props.passwordOf) password.reset();
+        props.onDone?.();
+      }}
       action={blameAdminPassword(
         change({ cluster: cluster.id, username, password: password.value }),
       )}
