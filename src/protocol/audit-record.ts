@@ -1,5 +1,6 @@
 // Reads what both kinds of audit records have: AWS requests, in CloudTrail's format, and Keyspan's
 // own events, such as `hsm.state`.
+import type { DenialExplanation } from './aws/policy-explanation.js';
 
 export type AuditRecord = Readonly<Record<string, unknown>>;
 
@@ -41,6 +42,12 @@ export function listActionNames(record: AuditRecord): string[] {
   if (event === 'console.action') return [event];
   return keepTexts([action ?? keepTexts([event, step ?? to]).join(' '), event]);
 }
+
+/** Tells which of its two keys a ReEncrypt was denied for. */
+export const findDeniedKey = (
+  action: string,
+  denial: DenialExplanation | undefined,
+): string | undefined => (action === 'ReEncrypt' ? denial?.permission?.resource : undefined);
 
 /** What an injected fault has done to a call. */
 export interface RecordedFault {

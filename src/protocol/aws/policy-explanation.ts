@@ -121,12 +121,6 @@ export interface DenialExplanation {
   readonly failsOnUnknownKey?: true;
 }
 
-/** Tells which of its two keys a ReEncrypt was denied for. */
-export const findDeniedKey = (
-  action: string,
-  denial: DenialExplanation | undefined,
-): string | undefined => (action === 'ReEncrypt' ? denial?.permission?.resource : undefined);
-
 /** A decision, with all evaluated statements. */
 export interface PolicyExplanation {
   readonly principal: string;

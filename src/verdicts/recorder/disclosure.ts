@@ -6,11 +6,11 @@ import type { ApiCallEvent } from '../../audit/api-call.js';
 import { isRoleKeyId } from '../../auth/callers/role-keys.js';
 import type { ObservedAuthorization } from '../../auth/policies/permission-observer.js';
 import { LIMITS } from '../../core/limits.js';
-import {
-  findDeniedKey,
-  type DenialExplanation,
-  type PolicyCondition,
-  type PolicyFix,
+import { findDeniedKey } from '../../protocol/audit-record.js';
+import type {
+  DenialExplanation,
+  PolicyCondition,
+  PolicyFix,
 } from '../../protocol/aws/policy-explanation.js';
 import { WITHHELD_VALUE, type Denial, type DenialRemedy } from '../../protocol/keyspan/denial.js';
 import type { Permission, Use } from './permissions/permission-set.js';

@@ -1,13 +1,13 @@
 import { shortenArn } from '../../../core/arn.js';
 import {
+  findDeniedKey,
   listActionNames,
   listCallerNames,
   readErrorCode,
   readFault,
   type AuditRecord,
-  type RecordedFault,
 } from '../../../protocol/audit-record.js';
-import { findDeniedKey, type DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
+import type { DenialExplanation } from '../../../protocol/aws/policy-explanation.js';
 import { link } from '../state/route.js';
 
 /** A record in the words of the table. */
@@ -19,7 +19,7 @@ export interface AuditRow {
   /** a key is named by an alias only if the request used that alias */
   readonly resource: string;
   readonly error: string | undefined;
-  readonly fault?: RecordedFault | undefined;
+  readonly fault: ReturnType<typeof readFault>;
   /** why it failed */
   readonly reason: string | undefined;
   /** why AWS would have refused a request that succeeded */
@@ -59,7 +59,7 @@ interface CallRecord {
 }
 
 /** The part of a row that is read differently from a request and from an event. */
-type Particulars = Omit<AuditRow, 'sequence' | 'caller' | 'action' | 'error' | 'record'>;
+type Particulars = Omit<AuditRow, 'sequence' | 'caller' | 'action' | 'error' | 'fault' | 'record'>;
 
 export const toRow = (record: AuditRecord): AuditRow => ({
   sequence: Number(record['sequence']),

@@ -36,7 +36,7 @@ export const useUnsavedField = (initial = ''): Bound => ({
   initial: undefined,
 });
 
-interface FieldProps extends Bound {
+export interface FieldProps extends Bound {
   readonly label: string;
   readonly placeholder?: string;
   readonly required?: boolean;

@@ -1,15 +1,11 @@
 import { parsePairs, plural } from '../state/format.js';
-import { TextArea, type Bound } from './fields.js';
+import { TextArea, type FieldProps } from './fields.js';
 
-interface PairsProps extends Bound {
-  readonly label: string;
-  readonly placeholder: string;
-  /** whether a name may have several values. Otherwise its last line counts */
-  readonly isRepeatable?: boolean;
-}
-
-/** Lines of `name=value`. Commas and spaces are legal in both, so it shows what it has read. */
-export function PairsField(props: PairsProps) {
+/**
+ * Lines of `name=value`. Commas and spaces are legal in both, so it shows what it has read.
+ * @param props.isRepeatable whether a name may have several values. Otherwise its last line counts
+ */
+export function PairsField(props: FieldProps & { isRepeatable?: boolean }) {
   const lines = parsePairs(props.value);
   const pairs = (props.isRepeatable ? lines : [...new Map(lines)]).map((pair) =>
     pair.map((text) => JSON.stringify(text)).join(' = '),
