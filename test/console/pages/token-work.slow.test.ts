@@ -113,7 +113,7 @@ test('the refusals have a sensitive value that a program needed, and no listing'
   await run('bash', ['-c', listing]);
   await tab.sees('C_Finalize', tab.panel('Calls'));
   await link(/^Refusals/).click();
-  const refusals = tab.panel('Refusals').getByText('CKR_ATTRIBUTE_SENSITIVE');
+  const refusals = tab.page.locator('td.call-result', { hasText: 'CKR_ATTRIBUTE_SENSITIVE' });
   await tab.panel('Refusals').waitFor();
   expect(await refusals.count()).toBe(0);
   await expect(run('bash', ['-c', reading])).rejects.toThrow('CKA_VALUE');

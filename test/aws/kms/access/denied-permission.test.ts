@@ -72,6 +72,22 @@ test.each<[string, string, 'from' | 'to' | 'alias', object]>([
   expect(listResourceNames(record)).toEqual(expect.arrayContaining(keys));
 });
 
+test('a denial for its time records that time, and a question can give one', async () => {
+  const Condition = { DateLessThan: { 'aws:CurrentTime': '2999-01-01T00:00:00Z' } };
+  const deny = { Effect: 'Deny', Action: 'kms:ListKeys', Resource: '*', Condition };
+  const policies = [cachedPolicy(makePolicy(EVERYTHING, deny), 'identity')];
+  await using at = await KmsFixture.withIdentities({ [ALICE.principal.arn]: { policies } });
+  const isAllowedAt = async (time: readonly string[]): Promise<boolean> => {
+    const question = { action: 'kms:ListKeys', conditions: { 'aws:CurrentTime': time } };
+    return (await at.kms.explain({ ...question, encryptionContext: {} } as never, ALICE)).allowed;
+  };
+  expect(await isAllowedAt(['3000-01-01T00:00:00Z'])).toBe(true);
+  expect(await at.refused('ListKeys', {}, ALICE)).toContain('AccessDeniedException');
+  const record = (await at.auditLines()).at(-1) ?? {};
+  const { permission } = (record['additionalEventData'] as { denial: DenialExplanation }).denial;
+  expect(permission?.conditions).toEqual({ 'aws:CurrentTime': [expect.stringMatching(/Z$/)] });
+});
+
 test('the permission for a new alias says that no key was checked', async () => {
   const policies = [cachedPolicy(makePolicy(EVERYTHING), 'identity')];
   await using at = await KmsFixture.withIdentities({ [ALICE.principal.arn]: { policies } });
