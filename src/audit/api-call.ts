@@ -7,10 +7,10 @@ import type {
   UsedKeyStore,
 } from '../core/call.js';
 import type { ErrorDetail, SignatureFault } from '../core/errors/detail.js';
+import type { RecordedFault } from '../core/faults/application-faults.js';
 import { LIMITS } from '../core/limits.js';
 import { lastPart } from '../core/arn.js';
 import { Memo } from '../core/memo.js';
-import type { RecordedFault } from '../protocol/audit-record.js';
 import { fitsLine } from './audit-log.js';
 import { selectLoggedFields, toLoggedValue, type AuditRules } from './logged-fields.js';
 

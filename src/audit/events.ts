@@ -4,8 +4,7 @@ import type { Clock } from '../core/clock.js';
 import { SEED_ACTION, type RuleBreach } from '../core/call.js';
 import { LIMITS } from '../core/limits.js';
 import { BoundedMap } from '../core/memo.js';
-import type { ClientSocket } from '../core/faults/application-faults.js';
-import type { RecordedFault } from '../protocol/audit-record.js';
+import type { ClientSocket, RecordedFault } from '../core/faults/application-faults.js';
 import {
   CallRecords,
   refusalRecord,

@@ -1,5 +1,6 @@
 // Reads what both kinds of audit records have: AWS requests, in CloudTrail's format, and Keyspan's
 // own events, such as `hsm.state`.
+import type { RecordedFault } from '../core/faults/application-faults.js';
 import type { DenialExplanation } from './aws/policy-explanation.js';
 
 export type AuditRecord = Readonly<Record<string, unknown>>;
@@ -48,15 +49,6 @@ export const findDeniedKey = (
   action: string,
   denial: DenialExplanation | undefined,
 ): string | undefined => (action === 'ReEncrypt' ? denial?.permission?.resource : undefined);
-
-/** What an injected fault has done to a call. */
-export interface RecordedFault {
-  /** `fault 3`, or `the drill` */
-  readonly origin: string;
-  readonly effect: string;
-  /** set if the caller got an error or no response. Older records never have it */
-  readonly failsCall?: true | undefined;
-}
 
 /** A fault has a record of its own, and that of an AWS request repeats it. */
 export const readFault = (record: AuditRecord): RecordedFault | undefined =>

@@ -20,6 +20,15 @@ export interface ApplicationFault extends Listed<ApplicationAction> {
   readonly hsm: typeof APPLICATION;
 }
 
+/** What an injected fault has done to a call, as the audit log has it. */
+export interface RecordedFault {
+  /** `fault 3`, or `the drill` */
+  readonly origin: string;
+  readonly effect: string;
+  /** set if the caller got an error or no response. Older records never have it */
+  readonly failsCall?: true | undefined;
+}
+
 export const isPkcs11Call = (name: string): boolean => name.startsWith('C_');
 
 /** The daemon's end of a TCP connection. */
