@@ -7,7 +7,7 @@ import { clusters } from '../state/live.js';
 import { formatOptions, sh } from '../../../core/text/shell-words.js';
 
 const CKR = 'CKR_DEVICE_ERROR CKR_SESSION_HANDLE_INVALID CKR_USER_NOT_LOGGED_IN CKR_DEVICE_REMOVED';
-const S3_ERRORS = 'SlowDown InternalError ServiceUnavailable';
+const S3_ERRORS = 'SlowDown InternalError AccessDenied';
 
 /** By the command's option. The first suggestion is the default, and any other name works too. */
 const TARGETS = {
