@@ -112,6 +112,8 @@ describe('expired material is gone from every HSM', () => {
    * to import it again.
    */
   async function createExpiringKey(): Promise<{ KeyId: string; material: Buffer; before: number }> {
+    // the wrapping keys of earlier tests would expire together with this one's
+    await advance(scene, 3);
     const material = randomBytes(32);
     const request = await emptyKey(material);
     const { KeyId } = request;
