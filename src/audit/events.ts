@@ -241,11 +241,11 @@ export class Events {
    * @returns the record number, for `getEventId`
    */
   apiCallEvent(event: ApiCallEvent): number {
-    this.#countRequest(event);
+    const fault = this.#faults.size > 0 ? this.#faults.get(event.requestId) : undefined;
+    this.#countRequest(event, fault);
     this.#calls += 1;
     const time = this.#now();
     const eventId = this.getEventId(this.#calls);
-    const fault = this.#faults.size > 0 ? this.#faults.get(event.requestId) : undefined;
     const record = this.#records.format(event, { time: toSecond(time), eventId, fault });
     this.#log.writeLine(record, time);
     if (event.code !== undefined) this.#noteFailure(`${record}}`, event);
@@ -422,9 +422,10 @@ export class Events {
     return this.#time;
   }
 
-  #countRequest(event: CompletedRequest): void {
+  #countRequest(event: CompletedRequest, fault?: RecordedFault): void {
+    const seen = fault?.failsCall ? { ...event, code: event.code ?? 'Failed by a fault' } : event;
     // the tracer shows every PKCS #11 call, and not only those that are audited
-    if (event.door !== 'pkcs11') this.#watcher?.(event);
+    if (event.door !== 'pkcs11') this.#watcher?.(seen);
     const { door, action, code = 'ok', latencyMs, decideMs, hsmMs } = event;
     const series = this.#requestSeries(door, action, code);
     series.counter.value += 1;

@@ -41,6 +41,8 @@ export function listActionNames(record: AuditRecord): string[] {
   }
   // the action behind a button has a record of its own
   if (event === 'console.action') return [event];
+  // a request that a fault has dropped may have no other record
+  if (event === 'fault.injected') return keepTexts([action, String(action).split(':')[1], event]);
   return keepTexts([action ?? keepTexts([event, step ?? to]).join(' '), event]);
 }
 

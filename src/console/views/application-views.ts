@@ -1,6 +1,4 @@
-import { createHash } from 'node:crypto';
-import { parsePurpose } from '../../cluster/partitions/catalog.js';
-import { findTokenCluster } from '../../cluster/partitions/token-cluster.js';
+import { readTokenVersion } from '../../cluster/partitions/token-version.js';
 import { commandFile, isArchive, ownNode } from '../../core/processes/distribution.js';
 import type { ViewHandlers } from '../server/page-actions.js';
 import { findArtifact, provideArtifact } from '../../native-files/lookup.js';
@@ -29,7 +27,9 @@ export function applicationViews(
         .map(({ id, cluster }) => ({ slot: id, cluster: cluster.id })),
       applications: pkcs11.listApplications(),
     }),
-    TokenVersion: async ({ serial }) => ({ version: readTokenVersion(parts, serial) }),
+    TokenVersion: async ({ serial }) => ({
+      version: readTokenVersion(parts.hsms.control.present(), serial),
+    }),
     ConnectionShow: async () => {
       files.module ??= await findCompiled('module');
       files.jar ??= await findCompiled('jce');
@@ -42,16 +42,6 @@ export function applicationViews(
       return {};
     },
   };
-}
-
-/** Each version of an object is a ledger entry with an id of its own. */
-function readTokenVersion({ hsms }: ConsoleParts, serial: string): string {
-  const digest = createHash('sha256');
-  for (const [id, entry] of findTokenCluster(hsms.control.present())?.ledger.all() ?? []) {
-    const file = entry.state === 'live' ? parsePurpose(entry.purpose) : undefined;
-    if (file?.serial === serial && !file.info) digest.update(id);
-  }
-  return digest.digest('hex');
 }
 
 type Files = Partial<Record<'module' | 'jar', string | undefined>>;

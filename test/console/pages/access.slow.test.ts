@@ -170,6 +170,32 @@ describe('an answer goes with its question', () => {
     await expect.poll(readResults, { timeout: 10_000 }).toEqual(['OK']);
   });
 
+  test("Try it drops an answer when the key's state changes, or a new request begins", async () => {
+    const { id } = await createKey();
+    await tab.go(`keys?key=${id}`);
+    await tab.press('Encrypt');
+    await tab.press('Decrypt');
+    await tab.sees('Decrypted: Hello');
+    await tab.press('Encrypt');
+    expect(await tab.page.getByText('Decrypted: Hello').count()).toBe(0);
+    await run(`keyspan key disable ${id}`);
+    await tab.button('Enable').waitFor();
+    await tab.button('Encrypt').click();
+    const alert = tab.panel('Try it').getByRole('alert');
+    await tab.sees('is disabled', alert);
+    await run(`keyspan key enable ${id}`);
+    await alert.waitFor({ state: 'detached' });
+  });
+
+  test('a review says that it is out of date once an HSM has stopped', async () => {
+    await tab.go('review');
+    await tab.sees('The review found');
+    expect(await tab.page.getByText('Out of date').count()).toBe(0);
+    await run('keyspan hsm kill b');
+    await tab.sees('Out of date');
+    await run('keyspan hsm start b');
+  });
+
   test("a key's page says that its alias has moved", async () => {
     const [first, second] = [await createKey('--alias moving'), await createKey()];
     await tab.go('keys?key=alias/moving');
@@ -184,6 +210,21 @@ describe('an answer goes with its question', () => {
 describe('a page agrees with the record', () => {
   const CONTRADICTION = 'the audit log says that this request was denied';
   const readVerdict = (): Promise<string> => tab.page.locator('.verdict').innerText();
+
+  test('a request that a fault has failed is an error in every list', async () => {
+    const kms = new KMS(await readSdkOptions());
+    await tab.go('cluster');
+    await tab.sees('Errors');
+    await run(
+      'keyspan fault add --action kms:ListAliases --error KMSInternalException --when after',
+    );
+    await Promise.allSettled([kms.listAliases()]);
+    await tab.sees('Failed by a fault');
+    await run('keyspan fault add --action kms:DescribeCustomKeyStores --drop');
+    await Promise.allSettled([kms.describeCustomKeyStores()]);
+    await tab.go('audit?action=DescribeCustomKeyStores');
+    await tab.sees('Failed by a fault');
+  });
 
   async function explainNewest(action: string): Promise<void> {
     await tab.go(`audit?denied=only&action=${action}`);

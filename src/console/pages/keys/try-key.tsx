@@ -76,7 +76,7 @@ export function TryKey({ details: key }: { details: KeyDetails }) {
           <Choice label="Algorithm" choices={key.algorithms} {...algorithm} />
         )}
       </div>
-      <RoundTrip trial={trial} request={request} isEnabled={key.state === 'Enabled'} />
+      <RoundTrip trial={trial} request={request} basis={key.state + key.policy} />
     </Panel>
   );
 }
@@ -91,10 +91,11 @@ function describePlaintext(base64: string): string {
 interface RoundTripProps {
   readonly trial: Trial;
   readonly request: (action: string, fields: object) => Action<Result>;
-  readonly isEnabled: boolean;
+  /** what an answer depends on, besides its request */
+  readonly basis: string;
 }
 
-function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
+function RoundTrip({ trial, request, basis }: RoundTripProps) {
   const [forward, backward, inputName, outputName] = trial;
   const [input, output] = [useUnsavedField('Hello, Keyspan'), useField()];
   const [outcome, setOutcome] = useState<{ readonly command: string; readonly text: string }>();
@@ -118,17 +119,18 @@ function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
   const forget = (): void => setOutcome(undefined);
   const checked = ({ Plaintext }: Result): void =>
     setOutcome({
-      command: check.command,
+      command: check.command + basis,
       text: Plaintext === undefined ? 'Valid' : describePlaintext(Plaintext),
     });
   return (
     <>
       <TextField label={inputName} {...input} />
       <TextArea label={outputLabel} rows={3} {...output} />
-      <FormButtons>
+      <FormButtons key={basis}>
         <ActionButton
           class="primary"
           action={request(forward, message)}
+          onStart={forget}
           onDone={(result) => output.onInput(result[outputName] ?? '')}
         >
           {forward}
@@ -143,9 +145,7 @@ function RoundTrip({ trial, request, isEnabled }: RoundTripProps) {
         </ActionButton>
         {/* an outcome is shown only while the same request would produce it */}
         <span class="verbatim" role="status">
-          {isEnabled && outcome?.command === check.command && (
-            <Mark tone="yes">{outcome.text}</Mark>
-          )}
+          {outcome?.command === check.command + basis && <Mark tone="yes">{outcome.text}</Mark>}
         </span>
       </FormButtons>
     </>

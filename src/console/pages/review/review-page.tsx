@@ -1,6 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
 import { printable } from '../../../core/text/printable-text.js';
-import type { Review } from '../../../protocol/cloudhsm/review.js';
 import { ClusterTabs } from '../components/cluster-tabs.js';
 import { Details, Empty, ErrorNotice, Notice, Page, Panel } from '../components/layout.js';
 import { ClusterNotFound } from '../components/not-found.js';
@@ -11,7 +10,7 @@ import { clusters } from '../state/live.js';
 import { link, params } from '../state/route.js';
 import { Findings } from './findings.js';
 import { RulesWithoutFindings, UncheckedRules } from './other-rules.js';
-import { reviewCluster, reviews } from './reviews.js';
+import { reviewCluster, reviews, type ShownReview } from './reviews.js';
 import { Headlines, ReviewButton, Verdict } from './verdict.js';
 
 export function ReviewPage() {
@@ -50,7 +49,7 @@ function LatestReview({ cluster }: { cluster: string }) {
   );
 }
 
-function Result(review: Review) {
+function Result(review: ShownReview) {
   const { findings, problems, summary } = review;
   return (
     <>

@@ -7,7 +7,7 @@ import { ActionButton } from '../components/action-button.js';
 import { Notice } from '../components/layout.js';
 import type { Tone } from '../components/status.js';
 import { plural } from '../state/format.js';
-import { reviewCluster, reviews } from './reviews.js';
+import { reviewCluster, reviews, type ShownReview } from './reviews.js';
 
 export const ReviewButton = ({ cluster }: { cluster: string }) => (
   <ActionButton action={reviewCluster(cluster)}>
@@ -38,14 +38,15 @@ export function Headlines(review: Review) {
   );
 }
 
-export function Verdict({ review, children }: { review: Review; children?: Children }) {
+export function Verdict({ review, children }: { review: ShownReview; children?: Children }) {
   const { findings, rules, summary } = review;
   const faults = findings.filter(({ kind }) => kind === 'fault').length;
   const advice = findings.length - faults;
   const passed = rules.filter(({ result }) => result === 'passed').length;
   const unchecked = rules.filter(isUnchecked).length;
   return (
-    <Notice tone={chooseTone(review)} role="status">
+    <Notice tone={review.isOutdated() ? 'warn' : chooseTone(review)} role="status">
+      {review.isOutdated() && <strong>Out of date: the HSMs have changed. Review again.</strong>}
       <p class="review-verdict">
         The review found {plural(faults, 'fault')} and {plural(advice, 'piece')} of advice.
       </p>
