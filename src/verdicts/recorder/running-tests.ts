@@ -178,8 +178,6 @@ export class RunningTests implements RestoreGuard {
     };
     const clearDead = async (heir: number): Promise<Waiting | undefined> => {
       const dead = this.#listDead(heir);
-      // a runner may repeat such a test in a new worker
-      for (const [, { attempt }] of dead) this.attempts.noteFailure(attempt, '');
       const waiting = this.#handOver(dead, heir);
       if (dead.length > 0 && !waiting) await resetLogins();
       return waiting;
@@ -324,7 +322,9 @@ export class RunningTests implements RestoreGuard {
   /** A dead test with steps to undo keeps its claim until its heir ends it. */
   #handOver(dead: readonly [number, RunningTest][], heir: number): Waiting | undefined {
     const orphans = dead.flatMap(([id, test]) => {
-      const { name, steps, claim } = test;
+      const { name, steps, claim, attempt } = test;
+      // a runner may repeat such a test in a new worker
+      if (hasEnded(test.worker)) this.attempts.noteFailure(attempt, '');
       if (steps) {
         test.owner = identify(heir);
         return { id, name, steps: this.#restores.handOver(id, steps) };
