@@ -148,7 +148,8 @@ test("the clock lists a key's deletion after its material's expiry, and its regi
   await call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   await tab.go('clock');
   const rows = tab.page.locator('tbody tr', { hasText: KeyId });
-  await rows.first().waitFor();
+  // the page may have been open, and show an earlier list at first
+  await rows.nth(1).waitFor();
   expect(await rows.allTextContents()).toEqual([
     expect.stringContaining(`Imported material expires${KeyId}eu-west-1`),
     expect.stringContaining(`Key is destroyed${KeyId}eu-west-1`),
