@@ -5,7 +5,7 @@
 #     extends: .keyspan
 #     script: npm test
 .keyspan:
-  image: node:26-bookworm
+  image: node:26-trixie
   variables:
     KEYSPAN_HOME: /tmp/keyspan
     # options for `keyspan up`, such as --seed seed.yaml

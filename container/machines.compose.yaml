@@ -2,7 +2,7 @@
 name: keyspan-machines
 
 x-etcd: &etcd
-  image: quay.io/coreos/etcd:v3.5.16
+  image: quay.io/coreos/etcd:v3.5.37
   command: [etcd]
   restart: unless-stopped
 
@@ -74,7 +74,7 @@ services:
     volumes: ['keyspan-c:/data', 'shared:/shared']
 
   balancer:
-    image: docker.io/library/haproxy:2.6
+    image: docker.io/library/haproxy:3.4
     restart: unless-stopped
     ports: ['127.0.0.1:4599:4599']
     volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']

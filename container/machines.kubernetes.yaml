@@ -132,7 +132,7 @@ spec:
             - { name: shared, mountPath: /shared }
             - { name: tmp, mountPath: /tmp }
         - name: etcd
-          image: quay.io/coreos/etcd:v3.5.16
+          image: quay.io/coreos/etcd:v3.5.37
           command:
             - etcd
             - --name=$(POD)

@@ -29,7 +29,7 @@ jobs:
         with: { cache: npm }
       - run: chown root:root . "$HOME"
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       # a repeated run keeps its number, and so its seed
       - if: github.event_name == 'schedule'
@@ -45,7 +45,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with: { node-version: 26, check-latest: true }
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       # the steps of release.yml, so that the libraries come from the same system
       - run: scripts/release native "$RUNNER_TEMP/native" glibc

@@ -36,7 +36,7 @@ jobs:
         with: { fetch-depth: 0 }
       - run: chown root:root . "$HOME"
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       - run: ./scripts/test ${{ matrix.option }}
 
@@ -77,7 +77,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       - uses: actions/download-artifact@v8
         with:
@@ -132,7 +132,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       - uses: actions/download-artifact@v8
         with:

@@ -41,7 +41,7 @@ jobs:
       - run: chown root:root . "$HOME"
       # the host's kernel restricts user namespaces, also inside the container
       - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: 25 }
       - run: ./scripts/test ${{ matrix.options }}
       # the default tier leaves out the rules that need types

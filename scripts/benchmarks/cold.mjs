@@ -46,7 +46,7 @@ const ANY_RESPONSE = JSON.stringify({ KeyMetadata: { KeyId: 'a' }, CiphertextBlo
 export function cold({ root, program }) {
   const python = join(root, 'cold-venv/bin/python');
   execFileSync('python3', ['-m', 'venv', join(root, 'cold-venv')]);
-  execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'boto3==1.45.15']);
+  execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'boto3==1.45.16']);
   const context = { root, program, python };
   if (!LOCAL_KMS && EMULATORS.length === 0) return measureAll(context);
   return runIsolated(import.meta.url, context);

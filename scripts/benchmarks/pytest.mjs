@@ -9,7 +9,7 @@ import { middle } from './figures.mjs';
 const SUITE = new URL('./kms_tests.py', import.meta.url).pathname;
 const EMPTY_SUITE = new URL('./empty_tests.py', import.meta.url).pathname;
 const KIT = new URL('../../kits/python/src', import.meta.url).pathname;
-const PACKAGES = ['boto3==1.45.15', 'moto[kms]==5.2.7', 'pytest==9.2.0'];
+const PACKAGES = ['boto3==1.45.16', 'moto[kms]==5.2.7', 'pytest==9.2.0'];
 const TESTS = 200;
 const ROUNDS = 3;
 export const WITH_KIT = ['-p', 'keyspan.plugin'];

@@ -39,7 +39,7 @@ def test_own_account(keyspan_account):
 
 let prefix: string;
 beforeAll(() => {
-  prefix = pypiPackages(['pytest==9.2.0', 'boto3==1.45.15', 'moto==5.2.7']);
+  prefix = pypiPackages(['pytest==9.2.0', 'boto3==1.45.16', 'moto==5.2.7']);
 }, INSTALL_TIMEOUT_MS);
 
 /** Starts the stand-in, and opens a shell that is set up for it. */

@@ -103,7 +103,7 @@ test(
   { timeout: INSTALL_TIMEOUT_MS },
   async () => {
     const [page, heading] = ['docs/guides/test-kits.md', 'Keep moto for other services'];
-    const venv = pypiPackages(['pytest==9.2.0', 'boto3==1.45.15', 'moto==5.2.7']);
+    const venv = pypiPackages(['pytest==9.2.0', 'boto3==1.45.16', 'moto==5.2.7']);
     const shell = await openShell(venv);
     shell.write('conftest.py', blocksByHeading(page, 'python').get(heading)?.[0] ?? '');
     shell.write('test_orders.py', MOTO_SUITE);

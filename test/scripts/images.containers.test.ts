@@ -53,7 +53,7 @@ test("the manual's examples work as they say", MANY_STEPS, async () => {
   expect(await docker('ps', '-aq', '--filter', 'name=^(keyspan|kms)$')).toBe('');
   onTestFinished(() => void spawnSync('docker', ['rm', '-fv', 'keyspan', 'kms']));
   spawnSync('docker', ['build', '-t', 'my-app', '-'], {
-    input: 'FROM debian:bookworm-slim\nRUN apt-get update && apt-get install -y softhsm2 opensc',
+    input: 'FROM debian:trixie-slim\nRUN apt-get update && apt-get install -y softhsm2 opensc',
   });
   for (const page of ['docs/guides/containers.md', 'docs/guides/verdicts-without-wrapping.md']) {
     const cwd = join(temporaryDirectory(), 'project');
@@ -214,4 +214,22 @@ test("local-kms's variables decide the ARN, whatever the client says", async () 
   expect((await kms.createKey()).KeyMetadata?.Arn).toContain(':eu-north-1:444455556666:');
   expect(container.log()).toMatch(/^Keyspan .* accepts any credentials/);
   expect(await docker('exec', container.id, 'netstat', '-ltn')).toContain(':7001');
+});
+
+test.each(['keyspan', 'keyspan-localstack', 'keyspan-local-kms'])(
+  'in %s, node and openssl start',
+  async (image) => {
+    const script = 'node --version && openssl version';
+    const output = await docker('run', '--rm', '--entrypoint', 'sh', image, '-c', script);
+    expect(output).toMatch(/^v\d+.*\nOpenSSL 3/);
+  },
+);
+
+test("health checks work with Alpine's tools, and beside a proxy", async () => {
+  const proxy = '-e NODE_USE_ENV_PROXY=1 -e HTTP_PROXY=http://127.0.0.1:9';
+  const { id, healthy } = await start(`${proxy} keyspan-local-kms`);
+  await healthy();
+  const probe = (port: string) => docker('exec', id, 'nc', '-z', '127.0.0.1', port);
+  await probe('8080');
+  await expect(probe('8081')).rejects.toMatchObject({ code: 1, stderr: '' });
 });

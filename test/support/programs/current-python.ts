@@ -9,7 +9,7 @@ const VERSION = '3.15';
 
 /** Raise these before each release. `pip index versions NAME` prints the newest version. */
 const PACKAGES = [
-  'botocore==1.45.15',
+  'botocore==1.45.16',
   'cryptography==51.0.1',
   'python-pkcs11==0.10.1',
   'websockets==17.4',

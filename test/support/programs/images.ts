@@ -9,7 +9,7 @@ import { installOnce } from './installed-programs.js';
 import { packRelease, type ReleaseFiles } from './release-files.js';
 
 const REQUIREMENTS = packageFile('container/localstack/requirements.txt');
-const DEBIAN_12_GLIBC_MINOR = 36;
+const DEBIAN_13_GLIBC_MINOR = 41;
 
 export async function docker(...words: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)('docker', words, { cwd: packageFile('.') });
@@ -27,7 +27,7 @@ function downloadWheels(): string {
 /** An archive needs the glibc that it was packed with. Otherwise the images compile their own. */
 function fitsImages(): boolean {
   const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
-  return Number(header.glibcVersionRuntime?.split('.')[1]) <= DEBIAN_12_GLIBC_MINOR;
+  return Number(header.glibcVersionRuntime?.split('.')[1]) <= DEBIAN_13_GLIBC_MINOR;
 }
 
 export async function buildImages(): Promise<ReleaseFiles> {
@@ -38,7 +38,7 @@ export async function buildImages(): Promise<ReleaseFiles> {
   const release = await packRelease();
   // the stage that would use Node.js is replaced, but the builder still looks for its image
   const packed = `release=${release.folder}`;
-  const reuse = ['--build-context', packed, '--build-arg', 'NODE=debian:bookworm-slim'];
+  const reuse = ['--build-context', packed, '--build-arg', 'NODE=debian:trixie-slim'];
   const build = ['build', '--quiet', '--file', 'container/Containerfile', '.'].concat(
     ['--build-context', `wheels=${wheels}`],
     fitsImages() ? reuse : [],
