@@ -78,7 +78,9 @@ package_of() {
     brew:ssh | brew:sshd) printf openssh ;;
     *:ssh) printf openssh-clients ;;
     *:sshd) printf openssh-server ;;
-    apt-get:jdk) printf default-jdk-headless ;;
+    apt-get:jdk)
+      if lacks_current_jdk; then printf default-jdk-headless; else printf openjdk-25-jdk-headless; fi
+      ;;
     apk:jdk) printf openjdk25-jdk ;;
     brew:jdk) printf openjdk ;;
     *:jdk) printf java-devel ;;
@@ -160,13 +162,21 @@ have_jdk() {
     { [[ $(uname -s) != Darwin ]] || javac -version >/dev/null 2>&1; }
 }
 
-# The Java kit and the tests need a newer JDK than some systems have a package for.
+# Whether this system's packages have only an older JDK than the Java kit and the tests need.
+lacks_current_jdk() { [[ $(read_system) == 'debian bookworm' ]]; }
+
 check_jdk() {
   local version
   have_jdk || die "JDK $JAVA_MAJOR or newer is missing: $JDK_DOWNLOADS"
   version=$(javac -version 2>&1 | sed -n 's/^javac //p')
   ((${version%%[!0-9]*} + 0 >= JAVA_MAJOR)) ||
     die "JDK $version is too old. Put JDK $JAVA_MAJOR or newer first on the PATH: $JDK_DOWNLOADS"
+}
+
+# Installs no JDK that it would then refuse.
+require_jdk() {
+  lacks_current_jdk || install_tools jdk
+  check_jdk
 }
 
 missing_tools() {

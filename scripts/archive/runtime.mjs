@@ -22,7 +22,10 @@ const UTIL = 'softhsm2-util';
 const COMPILER_LIBRARY = /^lib(?:stdc\+\+|gcc_s|atomic)\./;
 /** For systems that lack those libraries. They can need a newer glibc than all other files. */
 export const SPARE_FOLDER = 'runtime/spare';
+/** Slim systems lack only this one, so it must be usable without the others. */
+const ATOMIC_FOLDER = 'runtime/atomic';
 const isSpare = (name) => COMPILER_LIBRARY.test(name) && currentPlatform().endsWith('-glibc');
+const chooseSpareFolder = (name) => (name.startsWith('libatomic.') ? ATOMIC_FOLDER : SPARE_FOLDER);
 
 export function write(path, content, mode = 0o644) {
   mkdirSync(dirname(path), { recursive: true });
@@ -107,9 +110,12 @@ export function addRuntime(root) {
   ]);
   const ofSoftHsm = [library, util].flatMap((file) => listLibraries(file, dependencies));
   for (const { name, path } of [...ofNode, ...ofSoftHsm]) {
-    // the loader may prefer the libraries of a GCC whose licence and source no package names
-    if (isSpare(name)) files.set(join(root, SPARE_FOLDER, name), findPackagedLibrary(name) ?? path);
-    else files.set(join(copy.dependencies, basename(name)), path);
+    if (isSpare(name)) {
+      // the loader may prefer the libraries of a GCC whose licence and source no package names
+      files.set(join(root, chooseSpareFolder(name), name), findPackagedLibrary(name) ?? path);
+    } else {
+      files.set(join(copy.dependencies, basename(name)), path);
+    }
   }
   const components = [describeNode()];
   for (const [to, from] of files) {

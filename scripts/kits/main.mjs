@@ -1,8 +1,9 @@
-// Usage: node scripts/kits/main.mjs FOLDER ARCHIVE…
+// Usage: node scripts/kits/main.mjs [--no-java] FOLDER ARCHIVE…
 // Builds the kits for Python, Java and Go around the archives, and prints their paths.
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
 import { packageFile, readVersion } from '../../dist/core/package-file.js';
 import { COMPONENTS_FILE } from '../archive/components.mjs';
 import { run } from '../archive/system-files.mjs';
@@ -38,24 +39,34 @@ function unpack(file, scratch) {
   return { file, work, root, platform, components, oldest: /keyspan_oldest=(\S*)/.exec(start)[1] };
 }
 
-function packAround(archive, shared, out) {
-  const { work, platform } = archive;
-  buildRepository(archive, shared, join(work, 'keyspan-maven'));
-  const maven = join(out, `maven-keyspan-${VERSION}-${platform}.tar.gz`);
-  return [packFolder(work, 'keyspan-maven', maven), buildWheel(archive, join(work, 'wheel'), out)];
-}
-
-const scratch = mkdtempSync(join(tmpdir(), 'keyspan-kits-'));
-try {
-  const [out, ...paths] = process.argv.slice(2).map((path) => resolve(path));
-  mkdirSync(out, { recursive: true });
-  const archives = paths.map((path) => unpack(path, scratch));
+function packJava(archives, scratch, out) {
   const shared = {
     jars: buildPortableJars(join(scratch, 'jars')),
     components: archives.flatMap(({ components }) => components),
   };
-  const files = archives.flatMap((archive) => packAround(archive, shared, out));
-  process.stdout.write(`${[...files, packGo(scratch, out)].join('\n')}\n`);
+  return archives.map((archive) => {
+    const { work, platform } = archive;
+    buildRepository(archive, shared, join(work, 'keyspan-maven'));
+    const file = join(out, `maven-keyspan-${VERSION}-${platform}.tar.gz`);
+    return packFolder(work, 'keyspan-maven', file);
+  });
+}
+
+const { values, positionals } = parseArgs({
+  options: { 'no-java': { type: 'boolean' } },
+  allowPositionals: true,
+});
+const scratch = mkdtempSync(join(tmpdir(), 'keyspan-kits-'));
+try {
+  const [out, ...paths] = positionals.map((path) => resolve(path));
+  mkdirSync(out, { recursive: true });
+  const archives = paths.map((path) => unpack(path, scratch));
+  const files = [
+    ...(values['no-java'] ? [] : packJava(archives, scratch, out)),
+    ...archives.map((archive) => buildWheel(archive, join(archive.work, 'wheel'), out)),
+    packGo(scratch, out),
+  ];
+  process.stdout.write(`${files.join('\n')}\n`);
 } catch (error) {
   process.stderr.write(`keyspan: cannot pack the kits: ${error.message}\n${error.stdout ?? ''}`);
   process.exitCode = 1;

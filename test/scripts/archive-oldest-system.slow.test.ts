@@ -105,18 +105,15 @@ describe('an archive from Debian 12', { timeout: 180_000 }, () => {
       export SOFTHSM2_CONF=$PWD/softhsm2.conf
       echo "directories.tokendir = $PWD" > "$SOFTHSM2_CONF"
       keyspan run --hsms 1 --softhsm -- sh -ec '${softHsm}'`;
-    const output = await runOnOldSystem(script, [
-      'libstdc++.so.6',
-      'libgcc_s.so.1',
-      'libatomic.so.1',
-    ]);
+    // a slim system has no libatomic
+    const output = await runOnOldSystem(script, ['libstdc++.so.6', 'libgcc_s.so.1']);
     expect(output).toMatch(/^glibc 2\.34\n[^]*^a letter$/m);
     expect(output).toMatch(/"username": "admin"[^]*Key pair generated[^]*token label +: mine/);
   });
 
-  test('names the packages to install if that system has no C++ library', async () => {
+  test('names the package to install if that system has no C++ library', async () => {
     await expect(runOnOldSystem('keyspan version', [])).rejects.toThrow(
-      /^keyspan: Node\.js does not start\. Install the packages libstdc\+\+ .*glibc 2\.36.*\n$/,
+      /^keyspan: Node\.js does not start\. Install the package libstdc\+\+ .*glibc 2\.36.*\n$/,
     );
   });
 });

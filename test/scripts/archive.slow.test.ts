@@ -3,7 +3,7 @@
 // @module-tag release
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -59,6 +59,26 @@ test('the archive is small, has a checksum, and has no links', async () => {
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(50_000_000);
 });
 
+test('a moved, read-only archive uses the compiled code that it brings', async () => {
+  const script = 'NODE_DEBUG_NATIVE=COMPILE_CACHE keyspan version 2>&1';
+  expect(await runMinimal(['sh', '-c', script])).toMatch(/keyspan-program\.cjs was accepted/);
+});
+
+test("without the system's libatomic, the archive supplies only that", async () => {
+  const script = `pid=$(keyspan up --detach --hsms 1 --port 0 --json | grep -m 1 -oP '"pid": \\K\\d+')
+    cat /proc/$pid/maps; keyspan down`;
+  const atomic = process.report
+    .getReport()
+    .sharedObjects.find((path) => path.includes('libatomic'));
+  const hide = ['--ro-bind', '/dev/null', realpathSync(atomic)];
+  const folder = temporaryDirectory();
+  const sandbox = ['bwrap', '--dev-bind', '/', '/', ...hide, 'sh', '-ec', script];
+  const env = { PATH: `${root}/bin:${process.env['PATH']}`, KEYSPAN_HOME: join(folder, 'home') };
+  const maps = await outputIn(folder, sandbox, env);
+  const own = new Set(maps.match(/(?<=\/runtime\/)\S+\.so\.\d/g));
+  expect([...own]).toEqual(['atomic/libatomic.so.1']);
+});
+
 test('it has every native file, and the licence of everything', () => {
   const names = (Object.keys(ARTIFACTS) as ArtifactName[]).filter(existsForPlatform);
   const native = ['any', currentPlatform()].flatMap((folder) =>
@@ -66,7 +86,7 @@ test('it has every native file, and the licence of everything', () => {
   );
   expect(native).toEqual(expect.arrayContaining(names.map((name) => ARTIFACTS[name].file)));
   const licence = (name: string): string => readFileSync(`${root}/licenses/${name}.txt`, 'utf8');
-  const libraries = ['softhsm2/lib', 'spare'].flatMap((folder) =>
+  const libraries = ['softhsm2/lib', 'atomic', 'spare'].flatMap((folder) =>
     readdirSync(join(root, 'runtime', folder)),
   );
   expect(libraries).toContain('libcrypto.so.3');

@@ -70,6 +70,18 @@ test.for([
 });
 
 test.for([
+  ['debian bookworm', ''],
+  ['debian trixie', 'openjdk-25-jdk-headless'],
+])('on %s, require_jdk installs no JDK that it would refuse', ([system, installed]) => {
+  const script = `set -euo pipefail; source "$0"; have_jdk() { false; }
+    read_system() { printf '${system}'; }
+    install_tools() { package_of apt-get "$1"; }
+    require_jdk`;
+  const args = ['--norc', '-c', script, packageFile('scripts/lib.sh')];
+  expect(spawnSync('/bin/bash', args, { encoding: 'utf8' }).stdout).toBe(installed);
+});
+
+test.for([
   ['cannot start without it', 'false', 'libatomic.so.1\n'],
   ['starts', 'true', ''],
 ])('check_node installs libatomic only if needed: Node.js %s', ([, starts, installed]) => {

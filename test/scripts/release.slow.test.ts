@@ -103,7 +103,7 @@ const PLATFORMS = ['x64', 'arm64'].flatMap((processor) =>
 function publish(
   tag: string,
   version: string,
-  { heading = version, platforms = PLATFORMS } = {},
+  { heading = version, platforms = PLATFORMS, missing = '' } = {},
 ): Promise<string> {
   const checkout = copyCheckout('scripts/release', 'scripts/lib.sh');
   writeFileSync(join(checkout, 'package.json'), JSON.stringify({ version }));
@@ -115,10 +115,12 @@ function publish(
   }
   const kits = [
     `go-keyspan-${version}.tar.gz`,
-    `maven-keyspan-${version}-a.tar.gz`,
-    'keyspan-1.whl',
+    ...platforms.flatMap((platform) => [
+      `maven-keyspan-${version}-${platform}.tar.gz`,
+      `keyspan-1-${platform}.whl`,
+    ]),
   ];
-  for (const name of kits) writeFileSync(join(out, name), name);
+  for (const name of kits) if (name !== missing) writeFileSync(join(out, name), name);
   writeFileSync(join(bin, 'docker'), '#!/bin/sh\necho docker "$@"', { mode: 0o755 });
   writeFileSync(join(bin, 'gh'), '#!/bin/sh\necho gh "$@"; cat - out/SHA256SUMS', { mode: 0o755 });
   const PATH = `${bin}${delimiter}${process.env['PATH']}`;
@@ -135,10 +137,10 @@ test('a release gets the images, the files, their checksums and its notes', asyn
   expect(docker).toContain('--platform linux/amd64,linux/arm64 ');
   expect(docker).toMatch(/--build-context release=\S+\/out /);
   expect(gh).toMatch(
-    /^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){8}\S+\.whl \S+SHA256SUMS /,
+    /^gh release create v1\.2\.3 \S+\.tgz (\S+\.tar\.gz ){13}(\S+\.whl ){6}\S+SHA256SUMS /,
   );
   expect(notes).toBe('### New');
-  expect(sums.filter((line) => /^[0-9a-f]{64} {2}\S*keyspan-1/.test(line))).toHaveLength(10);
+  expect(sums.filter((line) => /^[0-9a-f]{64} {2}\S*keyspan-1/.test(line))).toHaveLength(20);
 });
 
 test('platforms that have never been run do not block the others', async () => {
@@ -150,6 +152,15 @@ test('platforms that have never been run do not block the others', async () => {
 test('nothing is published if the required archive is missing', async () => {
   const publishing = publish('v1.2.3', '1.2.3', { platforms: PLATFORMS.slice(1) });
   await expect(publishing).rejects.toThrow(/^\S+ has no archive for linux-x64-glibc\.\n$/);
+});
+
+test.each([
+  ['maven-keyspan-1.2.3-darwin-x64.tar.gz', 'has no Java kit for darwin-x64'],
+  ['keyspan-1-darwin-x64.whl', 'lacks a wheel'],
+  ['go-keyspan-1.2.3.tar.gz', 'has no Go kit'],
+])('nothing is published without %s', async (missing, message) => {
+  const publishing = publish('v1.2.3', '1.2.3', { missing });
+  await expect(publishing).rejects.toThrow(new RegExp(`^\\S+ ${message}\\.\\n$`));
 });
 
 test('a prerelease does not become the latest', async () => {
