@@ -9,7 +9,7 @@ import type { EcSpec, PairSpec } from '../vault.js';
 
 /**
  * Extracts the content of the BIT STRING: the point of an EC key, or the 32 bytes of an Ed25519
- * key. Exporting a JWK would not work, because JWK does not support P-224.
+ * key.
  */
 export function extractPublicKeyBits(spki: Uint8Array): Buffer {
   const outer = valueStart(spki, 0);

@@ -8,7 +8,6 @@ export const ALGORITHM_FOLDER = 'dist/algorithms';
 
 /** Each bundle's module, and one of its exports, because an empty file loads without an error. */
 export const ALGORITHM_BUNDLES = {
-  crystals: { module: '@noble/post-quantum/_crystals.js', exported: 'genCrystals' },
   ed25519: { module: '@noble/curves/ed25519.js', exported: 'ed25519' },
   edwards: { module: '@noble/curves/abstract/edwards.js', exported: 'eddsa' },
   'ml-dsa': { module: '@noble/post-quantum/ml-dsa.js', exported: 'ml_dsa87' },

@@ -1,10 +1,10 @@
-import { wipe } from '../../core/bytes.js';
+import type { KeyObject } from 'node:crypto';
 import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Handle } from '../token/token.js';
 
-/** A session object or, for an algorithm that the token lacks, the expanded key. */
-type Loaded = { readonly handle: Handle } | { readonly expanded: Buffer };
+/** A session object or, for an algorithm that the token lacks, Node.js's key. */
+type Loaded = { readonly handle: Handle } | { readonly privateKey: KeyObject };
 
 /** A cache of sealed keys that are ready for use. When it is full, the oldest entry is evicted. */
 export class HotSecrets {
@@ -24,13 +24,13 @@ export class HotSecrets {
     this.#add(id, { handle });
   }
 
-  /** Expanding an ML-KEM seed takes almost as long as a decapsulation. */
-  getExpanded(id: HsmKeyId, expand: () => Buffer): Buffer {
+  /** Importing an ML-KEM key takes longer than a decapsulation. */
+  getPrivateKey(id: HsmKeyId, load: () => KeyObject): KeyObject {
     const loaded = this.#loaded.get(id);
-    if (loaded && 'expanded' in loaded) return loaded.expanded;
-    const expanded = expand();
-    this.#add(id, { expanded });
-    return expanded;
+    if (loaded && 'privateKey' in loaded) return loaded.privateKey;
+    const privateKey = load();
+    this.#add(id, { privateKey });
+    return privateKey;
   }
 
   drop(id: HsmKeyId): void {
@@ -38,7 +38,6 @@ export class HotSecrets {
     if (!loaded) return;
     this.#loaded.delete(id);
     if ('handle' in loaded) this.#destroy(loaded.handle);
-    else wipe(loaded.expanded);
   }
 
   #add(id: HsmKeyId, loaded: Loaded): void {

@@ -11,7 +11,6 @@ import {
   type RsaExponents,
   type RsaPrimes,
 } from '../../core/cryptography/rsa-primes.js';
-import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import type { HsmFields } from '../../protocol/hsm/frames.js';
 import type { ObjectClass } from '../../protocol/hsm/objects.js';
 import type { KeyType } from '../../protocol/hsm/objects.js';
@@ -313,7 +312,7 @@ export function splitSecretAttributes(
   }
   if (type !== 'rsa' && type !== 'ec') return new Map([[CKA.VALUE, value]]);
   const key = createPrivateKey({ key: asBuffer(value), ...PKCS8 });
-  if (type === 'ec') return new Map([[CKA.VALUE, extractPrivateValue(key)]]);
+  if (type === 'ec') return new Map([[CKA.VALUE, key.export({ format: 'raw-private' })]]);
   const jwk = key.export({ format: 'jwk' }) as Readonly<Record<string, string | undefined>>;
   const part = (name: string): Buffer => Buffer.from(jwk[name] ?? '', 'base64url');
   return new Map(RSA_PRIVATE.map(([name, one]) => [one, part(name)]));

@@ -2,7 +2,6 @@
 import { createPublicKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { CURVES, curveNamed } from '../../core/cryptography/curves.js';
 import { octetString, splitElements } from '../../core/cryptography/der.js';
-import { extractPrivateValue } from '../../core/cryptography/private-value.js';
 import { computeKeyIdentifier, extractPublicKeyBits } from '../../core/cryptography/spki.js';
 import { KeyspanError } from '../../core/errors.js';
 import { CKA, CKK, CKO } from '../../core/pkcs11.js';
@@ -103,7 +102,7 @@ function splitEc(key: KeyObject): Halves {
     throw usage(`Only RSA, EC and Ed25519 keys can be imported, not ${describeKey(key)}.`);
   return [
     { KEY_TYPE: isEdwards ? CKK.EC_EDWARDS : CKK.EC, EC_PARAMS: CURVES[curve].parameters },
-    { VALUE: extractPrivateValue(key), DERIVE: !isEdwards },
+    { VALUE: key.export({ format: 'raw-private' }), DERIVE: !isEdwards },
     { EC_POINT: octetString(extractPublicKeyBits(exportSpki(createPublicKey(key)))) },
   ];
 }

@@ -18,15 +18,12 @@ import {
   type MlDsaSet,
   type ParameterSet,
 } from '../../../src/core/cryptography/post-quantum.js';
-import {
-  mlDsaExpandedKey,
-  mlDsaPublicKey,
-  signMlDsa,
-} from '../../../src/hsm/token/cryptography/ml-dsa.js';
+import { mlDsaExpandedKey, signMlDsa } from '../../../src/hsm/token/cryptography/ml-dsa.js';
 import {
   pkcs8FromSecret,
   spkiFromSecret,
 } from '../../../src/hsm/token/keys/post-quantum-secret.js';
+import { derivePublicKey } from '../../support/hsm/post-quantum-peer.js';
 
 interface MlDsaVector {
   readonly pkcs8: string;
@@ -81,7 +78,7 @@ const sha256 = (data: Uint8Array): string => createHash('sha256').update(data).d
 test.each(ML_DSA_SETS)(
   '%s computes the same μ as OpenSSL, with a context and with a hash',
   (set) => {
-    const publicKey = mlDsaPublicKey(set, seed);
+    const publicKey = derivePublicKey(set, seed);
     const expanded = mlDsaExpandedKey(set, seed);
     const context = Buffer.from('orders');
     const pure = muHash(publicKey, { context }).update(message).digest();

@@ -1,6 +1,5 @@
 import { createECDH, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { extractPrivateValue } from '../../../src/core/cryptography/private-value.js';
 import { extractPublicKeyBits } from '../../../src/core/cryptography/spki.js';
 import { CKA } from '../../../src/core/pkcs11.js';
 import { splitSecretAttributes } from '../../../src/pkcs11/server/key-material.js';
@@ -16,7 +15,8 @@ test.each(['secp224r1', 'secp521r1'])('CKA_VALUE on %s matches the public key', 
 
 test('the value of an Ed25519 key is its seed', () => {
   const { privateKey } = generateKeyPairSync('ed25519');
-  expect(extractPrivateValue(privateKey).toString('base64url')).toBe(
+  const pkcs8 = privateKey.export({ format: 'der', type: 'pkcs8' });
+  expect(splitSecretAttributes('ec', pkcs8).get(CKA.VALUE).toString('base64url')).toBe(
     privateKey.export({ format: 'jwk' }).d,
   );
 });

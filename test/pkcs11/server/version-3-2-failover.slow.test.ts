@@ -3,7 +3,8 @@ import { isUsedUp } from '../../../src/core/faults/fault-rules.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKO } from '../../../src/core/pkcs11.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import { decapsulate, mlKemExpandedKey } from '../../../src/hsm/token/cryptography/ml-kem.js';
+import { mlKemExpandedKey } from '../../../src/hsm/token/cryptography/ml-kem.js';
+import { PEERS } from '../../support/hsm/post-quantum-peer.js';
 import { needsOneMachine } from '../../support/machines/follower.js';
 import { kemClient, READABLE } from '../../support/pkcs11/kem-client.js';
 import { P11Fixture, template } from '../../support/pkcs11/p11-fixture.js';
@@ -79,6 +80,6 @@ test('a key and its CKA_UNIQUE_ID survive a snapshot, and the replacement of eve
   expect(await restored.read(await restored.decapsulate(key, ciphertext))).toEqual(expected);
   const [other = 0] = await second.client.find(second.session, seedless);
   expect(await restored.read(await restored.decapsulate(other, ciphertext))).toEqual(
-    Buffer.from(decapsulate({ set: 'ML_KEM_512', expanded }, ciphertext)),
+    Buffer.from(PEERS.ML_KEM_512.decapsulate(ciphertext, expanded)),
   );
 });

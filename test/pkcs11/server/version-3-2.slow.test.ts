@@ -9,11 +9,8 @@ import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import { callNamed } from '../../../src/protocol/p11/calls.js';
 import type { P11Mechanism } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
-import {
-  encapsulate,
-  mlKemExpandedKey,
-  mlKemPublicKey,
-} from '../../../src/hsm/token/cryptography/ml-kem.js';
+import { mlKemExpandedKey } from '../../../src/hsm/token/cryptography/ml-kem.js';
+import { derivePublicKey, PEERS } from '../../support/hsm/post-quantum-peer.js';
 import { kemClient, ML_KEM, READABLE, type Values } from '../../support/pkcs11/kem-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import {
@@ -63,7 +60,7 @@ test('an imported key must match its CKA_PUBLIC_KEY_INFO', async () => {
   const curve = { [CKA.KEY_TYPE]: CKK.EC, [CKA.EC_PARAMS]: ecInfo.subarray(13, 23) };
   const scalar = Buffer.from(ec.privateKey.export({ format: 'jwk' }).d, 'base64url');
   const point = Buffer.of(4, 65, ...ecInfo.subarray(-65));
-  const value = mlKemPublicKey('ML_KEM_512', SEED);
+  const value = derivePublicKey('ML_KEM_512', SEED);
   const kemInfo = setSpki('ML_KEM_512', value);
   const keys: [number, Values, Buffer][] = [
     [CKO.PUBLIC_KEY, { ...curve, [CKA.EC_POINT]: point }, ecInfo],
@@ -145,7 +142,9 @@ describe('ML-KEM', () => {
           template({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: type }),
         );
       expect(await refusal(unwrap(CKK.ML_DSA))).toBe(CKR.WRAPPED_KEY_INVALID);
-      const { ciphertext, secret } = encapsulate(set, mlKemPublicKey(set, SEED), randomBytes(32));
+      const { cipherText: ciphertext, sharedSecret: secret } = PEERS[set].encapsulate(
+        derivePublicKey(set, SEED),
+      );
       for (const one of [key, both, await unwrap(CKK.ML_KEM)]) {
         expect(await kem.read(await kem.decapsulate(one, ciphertext))).toEqual(Buffer.from(secret));
       }
@@ -160,8 +159,8 @@ describe('ML-KEM', () => {
     const kwp = { type: CKM.AES_KEY_WRAP_KWP };
     const wrapped = await client.wrap(session, kwp, { wrapping, key });
     const kind = template({ [CKA.CLASS]: CKO.PRIVATE_KEY, [CKA.KEY_TYPE]: CKK.ML_KEM, ...OPEN });
-    const publicKey = mlKemPublicKey(set, SEED);
-    const { ciphertext, secret } = encapsulate(set, publicKey, randomBytes(32));
+    const publicKey = derivePublicKey(set, SEED);
+    const { cipherText: ciphertext, sharedSecret: secret } = PEERS[set].encapsulate(publicKey);
     for (const one of [
       key,
       await client.copy(session, key, template({ [CKA.TOKEN]: false })),
@@ -254,7 +253,7 @@ describe('ML-KEM', () => {
   });
 
   test('invalid keys are refused', async () => {
-    const value = mlKemPublicKey('ML_KEM_512', SEED);
+    const value = derivePublicKey('ML_KEM_512', SEED);
     const open = (values: Values) => () =>
       importKey(CKO.PUBLIC_KEY, { [CKA.PARAMETER_SET]: 1, [CKA.VALUE]: value, ...values });
     const secret = (values: Values) => () =>

@@ -66,7 +66,7 @@ function selectKem(hsm: Hsm, session: Session, fields: Fields): Derivation {
   return () => {
     const shared = ciphertext
       ? { secret: decapsulateWith(hsm, key, ciphertext) }
-      : encapsulateWith(hsm, key);
+      : encapsulateWith(key);
     wipe(shared.secret.subarray(length));
     return { ...shared, secret: shared.secret.subarray(0, length) };
   };

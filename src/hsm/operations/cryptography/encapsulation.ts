@@ -3,17 +3,13 @@
 import { wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import { isMlKem, type MlKemSet } from '../../../core/cryptography/post-quantum.js';
-import { extractPublicKeyBits } from '../../../core/cryptography/spki.js';
 import type { HsmFields, HsmResults } from '../../../protocol/hsm/frames.js';
 import { decapsulate, encapsulate } from '../../token/cryptography/ml-kem.js';
-import { expandSecret } from '../../token/keys/post-quantum-secret.js';
+import { importSecret } from '../../token/keys/post-quantum-secret.js';
 import type { Session } from '../../authority/authority.js';
 import { openSealed } from '../../state/held-keys.js';
 import type { Hsm } from '../../state/hsm.js';
 import { authorizeKey, mechanismInvalid, type AuthorizedKey } from './p11-operations.js';
-
-/** the length of m in FIPS 203, algorithm 20 */
-const RANDOM_BYTES = 32;
 
 /** @throws KeyspanError HsmMechanismInvalid if it is not an ML-KEM key */
 function requireMlKemSet({ object: { parameterSet } }: AuthorizedKey): MlKemSet {
@@ -22,30 +18,25 @@ function requireMlKemSet({ object: { parameterSet } }: AuthorizedKey): MlKemSet 
 }
 
 /** Creates a shared secret with a public key, or the public half of a private key. */
-export function encapsulateWith(hsm: Hsm, key: AuthorizedKey): ReturnType<typeof encapsulate> {
-  const set = requireMlKemSet(key);
+export function encapsulateWith(key: AuthorizedKey): ReturnType<typeof encapsulate> {
+  requireMlKemSet(key);
   const { public: spki } = key.object;
   if (!spki) throw new KeyspanError('HsmUsageRefused');
-  const random = hsm.token.random(RANDOM_BYTES);
-  try {
-    return encapsulate(set, extractPublicKeyBits(spki), random);
-  } finally {
-    wipe(random);
-  }
+  return encapsulate(spki);
 }
 
 /** @throws KeyspanError HsmDataInvalid if the ciphertext has the wrong length */
 export function decapsulateWith(hsm: Hsm, key: AuthorizedKey, ciphertext: Uint8Array): Uint8Array {
   const set = requireMlKemSet(key);
-  const expanded = hsm.hotSecrets.getExpanded(key.held.record.id, () => {
+  const privateKey = hsm.hotSecrets.getPrivateKey(key.held.record.id, () => {
     const secret = openSealed(hsm, key.held);
     try {
-      return expandSecret(set, secret);
+      return importSecret(set, secret);
     } finally {
       wipe(secret);
     }
   });
-  return decapsulate({ set, expanded }, ciphertext);
+  return decapsulate({ set, privateKey }, ciphertext);
 }
 
 function authorizePrivateKey(
@@ -63,7 +54,7 @@ export function encapsulateSecret(
   session: Session,
   fields: HsmFields<'key-encapsulate'>,
 ): HsmResults['key-encapsulate'] {
-  const { secret, ciphertext } = encapsulateWith(hsm, authorizePrivateKey(hsm, session, fields));
+  const { secret, ciphertext } = encapsulateWith(authorizePrivateKey(hsm, session, fields));
   return { secret, data: ciphertext };
 }
 

@@ -1,4 +1,3 @@
-import { type KeyObject as CryptoKey } from 'node:crypto';
 import { asBuffer, wipe } from '../../../core/bytes.js';
 import { isKeyspanError, KeyspanError } from '../../../core/errors.js';
 import { ecCurveNamed, type Curve } from '../../../core/cryptography/curves.js';
@@ -8,12 +7,7 @@ import {
   typeOfSet,
   type ParameterSet,
 } from '../../../core/cryptography/post-quantum.js';
-import {
-  checkPoint,
-  importPublicKey,
-  deriveSpki,
-  extractPublicKeyBits,
-} from '../../../core/cryptography/spki.js';
+import { deriveSpki, parsePublicKey } from '../../../core/cryptography/spki.js';
 import type { HsmFields } from '../../../protocol/hsm/frames.js';
 import {
   AES_LENGTHS,
@@ -22,7 +16,6 @@ import {
   SECRET_LENGTH_MAX,
   type KeyType,
 } from '../../../protocol/hsm/objects.js';
-import { isValidMlKemKey } from '../../token/cryptography/ml-kem.js';
 import { ed25519Pkcs8, privateKeyKind } from '../../token/keys/key-import.js';
 import { exportKeyBytes, importKey } from '../../token/keys/key-transport.js';
 import { extractSecret, pkcs8FromSecret } from '../../token/keys/post-quantum-secret.js';
@@ -224,12 +217,12 @@ export function readPublic(der: Uint8Array): {
   readonly parameterSet?: ParameterSet;
   readonly spki: Buffer;
 } {
-  const set = setOfSpki(der);
-  if (isMlKem(set) && !isValidMlKemKey(extractPublicKeyBits(der))) {
-    throw new KeyspanError('HsmDataInvalid', "the public key fails FIPS 203's modulus check");
+  const [set, key] = [setOfSpki(der), parsePublicKey(der)];
+  if (!key) {
+    const problem = isMlKem(set) ? "fails FIPS 203's modulus check" : 'cannot be read';
+    throw new KeyspanError('HsmDataInvalid', `the public key ${problem}`);
   }
   if (set) return { type: typeOfSet(set), parameterSet: set, spki: asBuffer(der) };
-  const key = parsePublic(der);
   const spki = key.export({ format: 'der', type: 'spki' });
   const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
   if (key.asymmetricKeyType === 'ed25519') return { type: 'ec', curve: 'ed25519', spki };
@@ -239,12 +232,4 @@ export function readPublic(der: Uint8Array): {
   const fits = modulusLength >= min && modulusLength <= max && modulusLength % step === 0;
   if (key.asymmetricKeyType === 'rsa' && fits) return { type: 'rsa', spki };
   throw new KeyspanError('HsmDataInvalid', 'the type of the public key is not supported');
-}
-
-function parsePublic(der: Uint8Array): CryptoKey {
-  try {
-    return checkPoint(importPublicKey(der));
-  } catch (cause) {
-    throw new KeyspanError('HsmDataInvalid', 'the public key cannot be read', { cause });
-  }
 }

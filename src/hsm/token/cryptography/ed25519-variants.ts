@@ -4,7 +4,7 @@ import { KeyspanError } from '../../../core/errors.js';
 import { ed25519Curve, edwardsCurves } from './noble-curves.js';
 
 /**
- * Ed25519ph and Ed25519ctx (RFC 8032, 5.1) in JavaScript, because neither the token nor OpenSSL 3.0
+ * Ed25519ph and Ed25519ctx (RFC 8032, 5.1) in JavaScript, because neither the token nor Node.js
  * supports them. The code does not run in constant time, and numbers derived from the seed stay in
  * memory until they are garbage collected.
  */

@@ -1,5 +1,5 @@
 import type { DSAInternal } from '@noble/post-quantum/ml-dsa.js';
-import { asBuffer, wipe } from '../../../core/bytes.js';
+import { asBuffer } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import {
   hashPublicKey,
@@ -7,10 +7,12 @@ import {
   signatureBytes,
   type MlDsaSet,
 } from '../../../core/cryptography/post-quantum.js';
-import { extractTr } from './ml-dsa-public-key.js';
 import { mlDsaModule } from './noble-post-quantum.js';
 
 const MU_BYTES = 64;
+
+/** An expanded key begins with ρ and K, of 32 bytes each, and tr (FIPS 204, algorithm 24). */
+const extractTr = (expanded: Uint8Array): Uint8Array => expanded.subarray(64, 128);
 
 /** What is signed: a message, or with `digested` its representative μ. */
 export interface MlDsaInput {
@@ -28,13 +30,6 @@ function computeMu(tr: Uint8Array, { data, digested }: MlDsaInput): Buffer {
   if (!digested) return muHashFromTr(tr).update(data).digest();
   if (data.length === MU_BYTES) return Buffer.from(data);
   throw new KeyspanError('HsmDataInvalid', `the data is not a μ of ${MU_BYTES} bytes`);
-}
-
-/** The encoded public key of a seed. */
-export function mlDsaPublicKey(set: MlDsaSet, seed: Uint8Array): Buffer {
-  const { publicKey, secretKey } = getSigner(set).keygen(seed);
-  wipe(secretKey);
-  return asBuffer(publicKey);
 }
 
 /** The expanded private key of a seed. The caller wipes it. */

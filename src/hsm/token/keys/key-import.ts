@@ -4,7 +4,6 @@ import { KeyspanError } from '../../../core/errors.js';
 import { CKA, CKK, CKO } from '../../../core/pkcs11.js';
 import { CURVES, ecCurveNamed } from '../../../core/cryptography/curves.js';
 import { splitElements } from '../../../core/cryptography/der.js';
-import { extractPrivateValue } from '../../../core/cryptography/private-value.js';
 import { deriveSpki } from '../../../core/cryptography/spki.js';
 import type { KeyKind } from '../key-kind.js';
 import type { Handle, Token } from '../token.js';
@@ -22,7 +21,7 @@ const RSA_BITS = { min: 2_048, max: 4_096, step: 256 };
  */
 function checkPrivateNumber(key: KeyObject): void {
   // this throws for a number that is too long, on which asymmetricKeyDetails aborts the process
-  const number = extractPrivateValue(key);
+  const number = key.export({ format: 'raw-private' });
   try {
     const { namedCurve } = key.asymmetricKeyDetails ?? {};
     if (namedCurve) createECDH(namedCurve).setPrivateKey(number);
@@ -47,8 +46,7 @@ export function privateKeyKind(pkcs8: Uint8Array): PrivateKeyKind {
   const key = parse(pkcs8);
   const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
   if (key.asymmetricKeyType === 'ed25519') {
-    const { d = '' } = key.export({ format: 'jwk' });
-    const seed = Buffer.from(d, 'base64url');
+    const seed = key.export({ format: 'raw-private' });
     return { class: 'private-key', type: 'ec', curve: 'ed25519', seed };
   }
   const curve = key.asymmetricKeyType === 'ec' ? ecCurveNamed(namedCurve) : undefined;

@@ -1,5 +1,6 @@
 // The secret that an HSM stores for an ML-DSA or ML-KEM private key: its seed or, if it was
 // imported without one, its expanded key.
+import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import { equalConstantTime, wipe } from '../../../core/bytes.js';
 import { KeyspanError } from '../../../core/errors.js';
 import {
@@ -8,12 +9,11 @@ import {
   keysOfPkcs8,
   pkcs8OfKeys,
   seedOfPkcs8,
-  setSpki,
+  seedPkcs8,
   type ParameterSet,
 } from '../../../core/cryptography/post-quantum.js';
-import { recoverMlDsaPublicKey } from '../cryptography/ml-dsa-public-key.js';
-import { mlDsaExpandedKey, mlDsaPublicKey } from '../cryptography/ml-dsa.js';
-import { mlKemExpandedKey, mlKemPublicKey, recoverMlKemPublicKey } from '../cryptography/ml-kem.js';
+import { mlDsaExpandedKey } from '../cryptography/ml-dsa.js';
+import { mlKemExpandedKey } from '../cryptography/ml-kem.js';
 
 export interface PostQuantumSecret {
   readonly set: ParameterSet;
@@ -24,18 +24,27 @@ const isSeed = (set: ParameterSet, { length }: Uint8Array): boolean =>
   !isSeedless({ parameterSet: set, length });
 
 /**
+ * The result cannot be wiped. OpenSSL does that when it is garbage collected.
+ * @throws KeyspanError HsmDataInvalid if the parts of an expanded key do not match
+ */
+export function importSecret(set: ParameterSet, secret: Uint8Array): KeyObject {
+  const key = isSeed(set, secret) ? seedPkcs8(set, secret) : pkcs8OfKeys({ set, expanded: secret });
+  try {
+    return createPrivateKey({ key, format: 'der', type: 'pkcs8' });
+  } catch (cause) {
+    const message = 'the parts of the private key do not match each other';
+    throw new KeyspanError('HsmDataInvalid', message, { cause });
+  } finally {
+    wipe(key);
+  }
+}
+
+/**
  * The public key, as SubjectPublicKeyInfo in DER.
  * @throws KeyspanError HsmDataInvalid if the parts of an expanded key do not match
  */
-export function spkiFromSecret(set: ParameterSet, secret: Uint8Array): Buffer {
-  if (isSeed(set, secret))
-    return setSpki(set, isMlDsa(set) ? mlDsaPublicKey(set, secret) : mlKemPublicKey(set, secret));
-  const publicKey = isMlDsa(set)
-    ? recoverMlDsaPublicKey(set, secret)
-    : recoverMlKemPublicKey(set, secret);
-  if (publicKey) return setSpki(set, publicKey);
-  throw new KeyspanError('HsmDataInvalid', 'the parts of the private key do not match each other');
-}
+export const spkiFromSecret = (set: ParameterSet, secret: Uint8Array): Buffer =>
+  createPublicKey(importSecret(set, secret)).export({ format: 'der', type: 'spki' });
 
 /** The expanded private key. The caller wipes it. */
 export function expandSecret(set: ParameterSet, secret: Uint8Array): Buffer {

@@ -4,10 +4,10 @@ import { expect, test } from 'vitest';
 import type { MlDsaSet } from '../../../../src/core/cryptography/post-quantum.js';
 import {
   mlDsaExpandedKey,
-  mlDsaPublicKey,
   signMlDsa,
   verifyMlDsa,
 } from '../../../../src/hsm/token/cryptography/ml-dsa.js';
+import { derivePublicKey } from '../../../support/hsm/post-quantum-peer.js';
 
 /** Deterministic signatures created by OpenSSL 4. */
 const { message, mlDsa } = JSON.parse(readFileSync('test/vectors/post-quantum.json', 'utf8')) as {
@@ -27,7 +27,7 @@ const getKey = (set: MlDsaSet) => ({ set, expanded: mlDsaExpandedKey(set, seed) 
 test.each(known)(
   "%s matches OpenSSL's signature, given the message or its μ",
   (set, { signature }) => {
-    const publicKey = mlDsaPublicKey(set, seed);
+    const publicKey = derivePublicKey(set, seed);
     const made = signMlDsa(getKey(set), raw, ZEROS);
     expect(createHash('sha256').update(made).digest('hex')).toBe(signature);
     // FIPS 204, algorithms 2 and 7: μ = H(H(pk) || 0 || 0 || M)
@@ -43,14 +43,14 @@ test('random bytes change the signature, not its validity', () => {
   const set = 'ML_DSA_44';
   const signature = signMlDsa(getKey(set), raw, Buffer.alloc(32, 1));
   expect(signature).not.toEqual(signMlDsa(getKey(set), raw, ZEROS));
-  expect(verifyMlDsa({ set, publicKey: mlDsaPublicKey(set, seed) }, { ...raw, signature })).toBe(
+  expect(verifyMlDsa({ set, publicKey: derivePublicKey(set, seed) }, { ...raw, signature })).toBe(
     true,
   );
 });
 
 test('a changed signature, message or key fails verification without throwing', () => {
   const set = 'ML_DSA_65';
-  const publicKey = mlDsaPublicKey(set, seed);
+  const publicKey = derivePublicKey(set, seed);
   const good = signMlDsa(getKey(set), raw, ZEROS);
   const changed = [0, 48, good.length - 1].map((at) => {
     const copy = Buffer.from(good);
@@ -64,7 +64,7 @@ test('a changed signature, message or key fails verification without throwing', 
   const signature = good;
   const other = { data: Buffer.from('other'), digested: false };
   expect(verifyMlDsa({ set, publicKey }, { ...other, signature })).toBe(false);
-  const foreign = mlDsaPublicKey(set, ZEROS);
+  const foreign = derivePublicKey(set, ZEROS);
   expect(verifyMlDsa({ set, publicKey: foreign }, { ...raw, signature })).toBe(false);
 });
 
