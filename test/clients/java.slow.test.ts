@@ -162,3 +162,31 @@ test.each([
     JAVA_OPERATIONS.map(([row, what]) => `tried ${what} ${isPromised(row, module)}`),
   );
 });
+
+const DERIVE = `
+import javax.crypto.*;
+import javax.crypto.spec.*;
+
+String derive(Provider provider, String hash) throws Exception {
+  var parts = HKDFParameterSpec.ofExtract().addIKM(new byte[32]).addSalt(new byte[16]);
+  var key = KDF.getInstance("HKDF-" + hash, provider)
+      .deriveKey("AES", parts.thenExpand(new byte[] {1}, 32));
+  var cipher = Cipher.getInstance("AES/ECB/NoPadding", provider);
+  cipher.init(Cipher.ENCRYPT_MODE, key);
+  return HexFormat.of().formatHex(cipher.doFinal(new byte[16]));
+}
+
+void main(String[] args) throws Exception {
+  var token = Security.getProvider("SunPKCS11").configure("java.cfg");
+  KeyStore.getInstance("PKCS11", token).load(null, args[0].toCharArray());
+  for (var hash : List.of("SHA256", "SHA384", "SHA512")) {
+    IO.println(derive(token, hash).equals(derive(Security.getProvider("SunJCE"), hash)));
+  }
+}`;
+
+test("HKDF gives the same key as Java's own provider", () => {
+  folder.write('Derive.java', DERIVE);
+  const output = folder.run(`keyspan pkcs11 config java --out java.cfg > /dev/null
+    java Derive.java "$KEYSPAN_P11_PIN"`);
+  expect(output.match(/^(?:true|false)$/gm)).toEqual(['true', 'true', 'true']);
+});

@@ -87,15 +87,18 @@ export const HASHES: Readonly<Record<HashName, HashInfo>> = {
   },
 };
 
-const named = (by: 'digest' | 'mgf' | 'kdf'): ReadonlyMap<number | undefined, HashName> =>
+const named = (by: 'digest' | 'hmac' | 'mgf' | 'kdf'): ReadonlyMap<number | undefined, HashName> =>
   new Map(HASH_NAMES.map((name) => [HASHES[name][by], name]));
 const BY_DIGEST = named('digest');
+const BY_HMAC = named('hmac');
 const BY_MGF = named('mgf');
 const BY_KDF = named('kdf');
 
 /** Finds a hash by the CKM_ number of its digest mechanism. */
 export const hashNamed = (digest: number | undefined): HashName | undefined =>
   BY_DIGEST.get(digest);
+/** Finds a hash by the CKM_ number of its HMAC. */
+export const hashOfHmac = (hmac: number): HashName | undefined => BY_HMAC.get(hmac);
 /** Finds the hash that a CKG_MGF1_ function uses. */
 export const hashOfMgf = (mgf: number | undefined): HashName | undefined => BY_MGF.get(mgf);
 /** Finds the hash that a CKD_ function uses. */

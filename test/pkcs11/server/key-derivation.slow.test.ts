@@ -1,5 +1,6 @@
 import { createHmac, hkdfSync, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { HASH_NAMES, HASHES } from '../../../src/core/cryptography/hashes.js';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';
 import type { KdfInput, P11Mechanism, P11Parameter } from '../../../src/protocol/p11/mechanism.js';
 import { P11_DIALECT } from '../../../src/protocol/p11/wire.js';
@@ -171,6 +172,14 @@ describe('HKDF', () => {
     expect(await client.attribute(session, data, CKA.PRIVATE)).toBe(true);
     expect(await client.find(session, template({ [CKA.CLASS]: CKO.DATA }))).toEqual([data]);
     await client.destroy(session, data);
+  });
+
+  test.each(HASH_NAMES)('takes the HMAC of %s for the hash, as Java sends it', async (name) => {
+    const { client, session } = opened;
+    const mechanism = hkdf({ hash: HASHES[name].hmac, saltType: 1, salt: null, info: null });
+    const size = derived({ [CKA.VALUE_LEN]: 42 });
+    const key = await client.derive(session, mechanism, await secret(IKM), size);
+    expect(await readValue(key)).toEqual(Buffer.from(hkdfSync(name, IKM, NOTHING, NOTHING, 42)));
   });
 
   test('takes the salt from a key, or works without a salt', async () => {

@@ -1,4 +1,4 @@
-import { HASHES, hashNamed } from '../../../core/cryptography/hashes.js';
+import { HASHES, hashNamed, hashOfHmac } from '../../../core/cryptography/hashes.js';
 import { LIMITS } from '../../../core/limits.js';
 import { CKM } from '../../../core/pkcs11.js';
 import type { RuleSet } from '../../../protocol/rules/cloudhsm-rules.js';
@@ -248,7 +248,8 @@ function hkdf(
   { view, mechanismInfo, length }: DerivationNeeds,
 ): NonNullable<Derivation['hkdf']> {
   const { extracts, expands, hash, saltType, salt, saltKey, info } = parameter;
-  const name = hashNamed(hash);
+  // Java names the hash by its HMAC
+  const name = hashNamed(hash) ?? hashOfHmac(hash);
   if (!name || (!extracts && !expands))
     throw fail('MECHANISM_PARAM_INVALID', 'HKDF needs SHA-1 or SHA-2, and must extract or expand');
   if (!expands && length !== undefined && length !== HASHES[name].bytes) {
@@ -258,7 +259,7 @@ function hkdf(
     );
   }
   const steps = extracts && expands ? 'both' : extracts ? 'extract' : 'expand';
-  const common = { hash, steps, ...(info && { info }) } as const;
+  const common = { hash: HASHES[name].digest, steps, ...(info && { info }) } as const;
   if (!extracts || saltType === SALT.NULL) return common;
   if (saltType === SALT.KEY) {
     return { ...common, saltId: keyFor(view, saltKey, mechanismInfo, 'derive').id };
