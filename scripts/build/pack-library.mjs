@@ -16,6 +16,8 @@ export const LIBRARY = {
     'vitest-worker': 'dist/testing/vitest/worker.js',
   },
   chunks: 'shared',
+  // users' bundlers may lack `using`, and an old Node.js must get as far as our refusal
+  transform: { target: 'es2025' },
 };
 /** The bundles that only the kit for vitest loads. They need no types. */
 const INTERNAL = new Set(['vitest-global-setup', 'vitest-worker']);

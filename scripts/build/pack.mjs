@@ -51,11 +51,12 @@ const groupStages = (dir, stages) => [
 ];
 
 /** @returns the files that were written, and those that were read */
-async function pack({ dir, input, chunks, prologue, stages }, external) {
+async function pack({ dir, input, chunks, prologue, stages, transform }, external) {
   const bundle = await rolldown({
     input,
     platform: 'node',
     external,
+    transform,
     resolve: { alias: ALIASES },
     plugins: [bindingLoader],
     // treat every warning as an error

@@ -1,6 +1,7 @@
 import type { Call } from '../core/call.js';
 import { monotonic } from '../core/clock.js';
 import { isKeyspanError, type ErrorCode, type KeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import { getAwsMessage } from '../core/errors/aws-message.js';
 import { ExplainedError } from '../core/errors/explained-error.js';
 import { tryOr } from '../core/fallback.js';
@@ -160,7 +161,8 @@ export class AuditedService<C extends ApiCaller, R extends ServiceRequest, A ext
    * Writes the audit line of a failed request.
    * @returns the error for the caller
    */
-  refused(arrival: Arrival<C, R>, error: unknown): Error {
+  refused(arrival: Arrival<C, R>, thrown: unknown): Error {
+    const error = unwrapError(thrown);
     const answered = this.#steps.publicError(error, arrival);
     // the public error may be a translation that has lost the explanation
     const denial = error instanceof Error && 'denial' in error ? error.denial : undefined;

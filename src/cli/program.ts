@@ -1,5 +1,6 @@
 import { CommanderError, type Command as AnyCommand } from 'commander';
 import { KeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import { findDetail } from '../core/errors/released-wording.js';
 import { readTimeoutFactor, TIMEOUT_FACTOR_RULE } from '../core/limits/timeouts.js';
 import { readVersion } from '../core/package-file.js';
@@ -8,6 +9,7 @@ import { reportSuspension } from '../installation/operator-transport.js';
 import { Command } from './command.js';
 import { configureHelp } from './help/layout.js';
 import {
+  describeError,
   errorStyle,
   EXIT,
   getExitCode,
@@ -58,7 +60,8 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     }
     await program.parseAsync([...args], { from: 'user' });
     return program.outcome.code;
-  } catch (error) {
+  } catch (thrown) {
+    const error = unwrapError(thrown);
     // parsing may have failed before the hook ran
     setAdvisedHome(findHomeOption());
     if (error instanceof CommanderError) {
@@ -69,6 +72,9 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     }
     if (!errorStyle.isRemote && error instanceof Error) await addDiagnosis(error, findHomeOption());
     printError(error);
+    if (thrown instanceof SuppressedError) {
+      note(`The clean-up failed too: ${describeError(thrown.error).error.message}`);
+    }
     return getExitCode(error);
   }
 }

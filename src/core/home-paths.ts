@@ -81,7 +81,7 @@ export function newHome(option?: string): Home {
 }
 
 /** The name of the socket directory of a daemon that is started with this path. */
-export function nameRuntime(root: string): string {
+function nameRuntime(root: string): string {
   const digest = createHash('sha256').update(root).digest('hex').slice(0, 12);
   return `keyspan-${ownUserId()}-${digest}`;
 }

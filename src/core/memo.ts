@@ -13,8 +13,12 @@ export class BoundedMap<T> extends Map<string, T> {
     return this;
   }
 
-  /** Returns the value for `key`, creating it if it is missing. Errors are not cached. */
-  getOrCreate(key: string, create: (key: string) => T): T {
+  // the inherited methods would not call `set`, and so ignore the bound
+  override getOrInsert(key: string, value: T): T {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: string, create: (key: string) => T): T {
     let value = this.get(key);
     if (value === undefined) this.set(key, (value = create(key)));
     return value;
@@ -27,7 +31,7 @@ export class Memo<T> {
 
   constructor(compute: (text: string) => T, max: number) {
     const known = new BoundedMap<T>(max);
-    this.get = (text) => known.getOrCreate(text, compute);
+    this.get = (text) => known.getOrInsertComputed(text, compute);
   }
 }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { closeSync, readdirSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { KeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import { tryOr } from '../core/fallback.js';
 import { cacheCompiledCode } from '../core/packaging/code-cache.js';
 import { findHome } from '../home/find-home.js';
@@ -115,7 +116,8 @@ async function main(): Promise<number> {
     ]);
     const config = await readConfig(argv);
     return await run(config, openHome(config));
-  } catch (error) {
+  } catch (thrown) {
+    const error = unwrapError(thrown);
     await dismiss();
     const known = error instanceof KeyspanError;
     const code = known ? error.code : 'InternalFailure';

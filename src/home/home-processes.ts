@@ -1,10 +1,9 @@
 // Writes and reads the files in which a home names its processes. A copy of the home has these
 // files too, so they are read only through this module.
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { HSM_PID_FILE, nameRuntime, newHome, type Home } from '../core/home-paths.js';
-import { listKnownHomes } from '../core/known-homes.js';
+import { HSM_PID_FILE, newHome, type Home } from '../core/home-paths.js';
 import {
   findParent,
   findRunning,
@@ -31,10 +30,6 @@ export const findDaemon = (home: Home): ProcessIdentity | undefined =>
  */
 export const STOP_SIGNAL = 'SIGALRM';
 
-/** `down` stops a daemon of any release, and one that records no signal does not handle ours. */
-export const findStopSignal = (home: Home): NodeJS.Signals =>
-  readText(home.daemonRecord, 'stopSignal') === STOP_SIGNAL ? STOP_SIGNAL : 'SIGTERM';
-
 /** The running process that a file of the home names, unless it is another home's. */
 export function findOwnProcess({ root }: Home, file: string): ProcessIdentity | undefined {
   const running = findRunning(file);
@@ -46,7 +41,7 @@ export function findHsmProcess(directory: string): ProcessIdentity | undefined {
   const file = join(directory, HSM_PID_FILE);
   const running = findRunning(file);
   if (!running) return undefined;
-  const named = readText(file, 'home') ?? findConfiguredHome(directory);
+  const named = readText(file, 'home');
   const folders = { named, working: findWorkingHome(findParent(running.pid)) };
   return servesAnother(findHomeOfHsm(directory), folders) ? undefined : running;
 }
@@ -67,8 +62,8 @@ export const namesAnotherHome = ({ root }: Home, named: Folder): boolean =>
   servesAnother(root, { named, working: undefined });
 
 function isCopied(root: string, file: string): boolean {
-  const named = readText(file, 'home') ?? findHomeOfRuntime(readText(file, 'runtime'));
-  return servesAnother(root, { named, working: findWorkingHome(findRunning(file)?.pid) });
+  const working = findWorkingHome(findRunning(file)?.pid);
+  return servesAnother(root, { named: readText(file, 'home'), working });
 }
 
 type Folder = string | undefined;
@@ -96,20 +91,7 @@ function findWorkingHome(pid: number | undefined): Folder {
   return isDaemon ? root : undefined;
 }
 
-/** Up to 0.11.0, `daemon.json` has no path, but the sockets' folder is named after one. */
-function findHomeOfRuntime(runtime: string | undefined): Folder {
-  if (runtime === undefined) return undefined;
-  return listKnownHomes().find((root) => nameRuntime(root) === basename(runtime));
-}
-
-/** Up to 0.11.0, only an HSM's SoftHSM2 configuration has its path. */
-function findConfiguredHome(directory: string): Folder {
-  const text = tryOr(() => readFileSync(join(directory, 'softhsm2.conf'), 'utf8'), '');
-  const tokens = /^directories\.tokendir = (\/.*)$/m.exec(text)?.[1];
-  return tokens && findHomeOfHsm(dirname(tokens));
-}
-
-function readText(file: string, field: 'home' | 'runtime' | 'stopSignal'): string | undefined {
+function readText(file: string, field: 'home' | 'runtime'): string | undefined {
   const value = readRecordedField(file, field);
   return typeof value === 'string' && value !== '' ? value : undefined;
 }

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { monotonic } from '../core/clock.js';
 import { KeyspanError, isErrorCode, type ErrorCode } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import type { FaultRules } from '../core/faults/fault-rules.js';
 import { LIMITS } from '../core/limits.js';
 import { listenPrivately } from '../core/network/server.js';
@@ -238,7 +239,7 @@ class Connection {
   }
 
   #fail(pending: PendingRequest, error: unknown): void {
-    const { code, message, detail } = publicError(blameChangedHome(error));
+    const { code, message, detail } = publicError(blameChangedHome(unwrapError(error)));
     const { operation, requestId } = pending;
     if (code === 'HsmDeviceError') {
       this.#log.error({ requestId, operation, err: error }, 'the token failed');

@@ -32,8 +32,7 @@ export async function requireOwnVersion(given: Home, timeoutMs: number): Promise
   const socket = tryOr(() => identifySocket(path), undefined);
   if (socket !== undefined && accepted.get(path) === socket) return;
 
-  const answer = await askIfKnown(home, 'Version', timeoutMs);
-  if (answer?.version === readVersion()) return void accepted.set(path, socket);
+  if ((await askVersion(home, timeoutMs)) === readVersion()) return void accepted.set(path, socket);
 
   const status = (await send(home, 'Status', {}, timeoutMs)) as InstallationStatus;
   const problem =
@@ -43,13 +42,9 @@ export async function requireOwnVersion(given: Home, timeoutMs: number): Promise
 }
 
 /** @returns undefined if the daemon's release lacks the action */
-export async function askIfKnown<A extends 'Version' | 'StartSettings'>(
-  home: Home,
-  action: A,
-  timeoutMs: number = LIMITS.operator_timeout_ms,
-): Promise<OperatorResults[A] | undefined> {
+async function askVersion(home: Home, timeoutMs: number): Promise<string | undefined> {
   try {
-    return (await send(await awaitSockets(home), action, {}, timeoutMs)) as OperatorResults[A];
+    return ((await send(home, 'Version', {}, timeoutMs)) as OperatorResults['Version']).version;
   } catch (error) {
     const isUnknown = error instanceof ServiceError && error.code === 'UnknownOperationException';
     if (isUnknown) return undefined;
@@ -57,18 +52,20 @@ export async function askIfKnown<A extends 'Version' | 'StartSettings'>(
   }
 }
 
-export const CANNOT_RESTART =
-  'That version cannot tell how it was started. Run `keyspan down`, and then `keyspan up` with ' +
-  'your options. Your keys are kept.';
-
 /** Says how to get a daemon that runs this command's program. */
 export async function adviseRestart(home: Home, status: InstallationStatus): Promise<string> {
   const { version, ephemeral, machine } = status;
   if (isNewer(version, readVersion())) {
     return line`Use the commands, library and kits of Keyspan ${version}.`;
   }
-  const started = await askIfKnown(home, 'StartSettings');
-  if (started?.hasOwner) {
+  const answer = await send(
+    await awaitSockets(home),
+    'StartSettings',
+    {},
+    LIMITS.operator_timeout_ms,
+  );
+  const started = answer as OperatorResults['StartSettings'];
+  if (started.hasOwner) {
     return 'It belongs to a command or a test that is running. Use the same Keyspan in both.';
   }
   if (ephemeral) {
@@ -77,7 +74,6 @@ export async function adviseRestart(home: Home, status: InstallationStatus): Pro
   if (machine !== undefined && version !== readVersion()) {
     return 'Stop the daemons of all machines, and then start them with this version.';
   }
-  if (!started) return CANNOT_RESTART;
   if (started.service !== undefined) {
     const restart = sh`systemctl restart ${started.service}`;
     return line`Install this version for its service, and run: ${restart}`;

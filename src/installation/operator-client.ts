@@ -107,7 +107,7 @@ async function recordForOuterCommands(home: Home): Promise<void> {
     send(home, 'RecordStart', plan, LIMITS.operator_timeout_ms).catch((error: unknown) => {
       if (!isDaemonGone(error)) register(plan.folder, { home: home.root });
     });
-  await recorded.getOrCreate(home.root, () => {
+  await recorded.getOrInsertComputed(home.root, () => {
     if (existsSync(home.operatorSocket)) reportUnreadableFolders();
     return Promise.all(listOuterCommands().map(start));
   });

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { KeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import type { ErrorDetail } from '../core/errors/detail.js';
 import { LIMITS } from '../core/limits.js';
 import type { Logger } from '../core/logs/log.js';
@@ -25,7 +26,8 @@ export async function serveAction(
     const body = await readBody(response.req, LIMITS.operator_body_max_bytes);
     if (!body) throw new KeyspanError('SerializationException');
     reply(response, 200, await perform(parseJson(body)));
-  } catch (error) {
+  } catch (thrown) {
+    const error = unwrapError(thrown);
     if (error instanceof KeyspanError) {
       return reply(response, 400, toErrorBody(error, sendsDetail ? error.detail : undefined));
     }

@@ -2,6 +2,7 @@ import { findDetail } from '../core/errors/released-wording.js';
 import { describeArchiveDamage } from '../core/packaging/archive-check.js';
 import { readVariable } from '../core/processes/environment.js';
 import { isErrorCode, isKeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import { FileError, toFileError } from '../core/text/input-file.js';
 import { InputError } from '../core/text/input-text.js';
 import { printable, printableLines } from '../core/text/printable-text.js';
@@ -41,7 +42,8 @@ export function getExitCode(error: unknown): number {
 }
 
 /** Converts any thrown value to `{"error":{"code","message"}}`. Messages never contain secrets. */
-export function describeError(error: unknown): { error: { code: string; message: string } } {
+export function describeError(thrown: unknown): { error: { code: string; message: string } } {
+  const error = unwrapError(thrown);
   const { code, message } = classifyError(error);
   const mayBeDamage = UNEXPLAINED.has(code) || findDetail(error)?.kind === 'no-hsm-started';
   const damage = mayBeDamage && describeArchiveDamage();

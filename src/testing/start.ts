@@ -28,10 +28,12 @@ import {
 import { createTokens } from '../installation/softhsm/create-tokens.js';
 import { parseTokens } from '../installation/softhsm/token-option.js';
 import { printClosingLine } from '../installation/closing-line.js';
+import { requireCurrentNode } from './current-node.js';
 import { Keyspan } from './keyspan.js';
 import { refuseUnknownOptions } from './option-names.js';
 import { hasTokens } from './seed-content.js';
 import { KeyspanError } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 
 /**
  * The installation's settings, named like their flags but in camel case
@@ -56,6 +58,7 @@ export interface KeyspanOptions extends Omit<
  * @throws KeyspanError if the installation cannot start. A failed start leaves nothing behind
  */
 export async function startKeyspan(options: KeyspanOptions = {}): Promise<Keyspan> {
+  requireCurrentNode();
   checkOptionNames(options);
   return await startNested(options, 'separate', readOuterCommands());
 }
@@ -101,7 +104,7 @@ export async function startNested(
     return await connect();
   } catch (error) {
     await installation.stop();
-    throw error;
+    throw unwrapError(error);
   }
 }
 

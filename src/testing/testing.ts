@@ -1,4 +1,5 @@
 import { environmentWith } from '../installation/child.js';
+import { requireCurrentNode } from './current-node.js';
 import { leaveOutJestTests, markJestHooks } from './jest-test.js';
 import { Keyspan } from './keyspan.js';
 import { createSetUpMarker } from './set-up-marker.js';
@@ -20,6 +21,7 @@ export { startKeyspan, type KeyspanOptions };
  * @throws KeyspanError KeyspanNotRunning
  */
 export async function connectKeyspan(): Promise<Keyspan> {
+  requireCurrentNode();
   leaveOutJestTests();
   const keyspan = await Keyspan.at(findHome());
   const mark = createSetUpMarker(keyspan.home, { pid: process.pid });
@@ -48,6 +50,7 @@ let shared: Shared | undefined;
  * lacks, apart from `--hsms` and ports
  */
 export async function shareKeyspan(options: KeyspanOptions = {}): Promise<() => Promise<void>> {
+  requireCurrentNode();
   // a repeated call does not reach `startKeyspan`
   checkOptionNames(options);
   const mine = (shared ??= { starting: startForSuite(options), users: 0 });

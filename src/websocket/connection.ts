@@ -11,6 +11,7 @@ import { wipe } from '../core/bytes.js';
 import { copyOutcome, type Call } from '../core/call.js';
 import { deadlineIn, pause, remainingMs, waitUntil } from '../core/deadline.js';
 import { isInternal, KeyspanError, type ErrorCode } from '../core/errors.js';
+import { unwrapError } from '../core/errors/suppressed.js';
 import { isPermanentLimit } from '../core/errors/retryable.js';
 import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../core/errors/unavailable.js';
 import { newRequestId, type ClusterId, type HsmId } from '../core/ids.js';
@@ -440,9 +441,10 @@ export class Connection {
 
   #fail(
     id: number | string | null,
-    error: unknown,
+    thrown: unknown,
     { requestId, action = '' }: { requestId?: string; action?: string } = {},
   ): void {
+    const error = unwrapError(thrown);
     const known = error instanceof KeyspanError && isPublic(error.code, action);
     if (!known) this.#options.log.error({ err: error, requestId }, 'a request failed');
     const code = known ? error.code : 'InternalFailure';

@@ -31,3 +31,12 @@ test('a full map evicts its oldest entry, but not when a value is replaced', () 
   expect(Object.fromEntries(map)).toEqual({ a: 1, b: 3 });
   expect(Object.fromEntries(map.set('c', 4))).toEqual({ b: 3, c: 4 });
 });
+
+test.each([
+  ['getOrInsert', 7],
+  ['getOrInsertComputed', () => 7],
+])('%s keeps the bound, and an existing value', (method, given) => {
+  const map = new BoundedMap<number>(2).set('a', 1);
+  expect(['a', 'b', 'c', 'd'].map((key) => map[method](key, given))).toEqual([1, 7, 7, 7]);
+  expect([...map.keys()]).toEqual(['c', 'd']);
+});

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { request, type ClientRequest, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { findStopSignal } from '../../src/home/home-processes.js';
+import { STOP_SIGNAL } from '../../src/home/home-processes.js';
 import { waitForExit } from '../../src/installation/daemon-process.js';
 import { DaemonFixture, eventually } from '../support/daemon/daemon-fixture.js';
 
@@ -22,8 +22,7 @@ async function beginShutdown(daemon: DaemonFixture): Promise<ClientRequest> {
 test('a stopping daemon reports its status, and the signals of down do not kill it', async () => {
   const daemon = DaemonFixture.ofTest();
   const held = await beginShutdown(daemon);
-  const signal = findStopSignal(daemon.home);
-  process.kill(daemon.pid, signal);
+  process.kill(daemon.pid, STOP_SIGNAL);
   const [response] = (await once(held.end('{}'), 'response')) as [IncomingMessage];
   expect(await json(response)).toMatchObject({ state: 'STOPPING' });
   await waitForExit(daemon.pid, 40_000);

@@ -47,14 +47,6 @@ const listProcessFiles = (home: string): string[] => [
 
 const listProcesses = (home: string) => listProcessFiles(home).flatMap((f) => findRunning(f) ?? []);
 
-/** The processes of 0.11.0 look the same, but its files lack the home's path. */
-function writeAsRelease11(home: string): void {
-  for (const file of listProcessFiles(home)) {
-    const record = JSON.parse(readFileSync(file, 'utf8')) as object;
-    writeFileSync(file, JSON.stringify({ ...record, home: undefined }));
-  }
-}
-
 async function isReachedByModule(home: string): Promise<boolean> {
   const { path } = await applicationModule();
   const env = { ...process.env, KEYSPAN_HOME: home };
@@ -62,16 +54,12 @@ async function isReachedByModule(home: string): Promise<boolean> {
   return stdout.includes('token label');
 }
 
-describe.each([
-  ['this release', () => undefined],
-  ['0.11.0', writeAsRelease11],
-])('with the files of %s', (_, rewrite) => {
+describe('beside a running home', () => {
   test('nothing that is done to a copy reaches the original', MANY_STEPS, async () => {
     const at = openFolder();
     const home = at('home');
     await run(home, ...UP);
     await run(home, 'key', 'create', '--alias', 'app');
-    rewrite(home);
     const processes = listProcesses(home);
     expect(processes).toHaveLength(3);
 
@@ -122,7 +110,6 @@ describe.each([
   test('a link and a moved home are the same home', MANY_STEPS, async () => {
     const at = openFolder();
     await run(at('home'), ...UP);
-    rewrite(at('home'));
     symlinkSync(at('home'), at('link'));
     await run(at('link'), 'key', 'create');
 

@@ -5,7 +5,6 @@ import { FakeInstallation } from '../support/daemon/fake-installation.js';
 import { quickKeyspan } from '../support/daemon/quick-command.js';
 
 const DETACHED = { flags: {}, file: {}, variables: {}, isDetached: true };
-const UNKNOWN = { error: { code: 'UnknownOperationException', message: '' } };
 
 async function startFake(version: string, started: object = DETACHED, status = {}) {
   const fake = new FakeInstallation();
@@ -24,7 +23,6 @@ test.each([
   ['a run', '0.9.0', { hasOwner: true }, { ephemeral: true }, 'Use the same Keyspan in both'],
   ['an ephemeral daemon', '0.9.0', DETACHED, { ephemeral: true }, 'start a new one'],
   ['one of several machines', '0.9.0', DETACHED, { machine: 'a' }, 'all machines'],
-  ['a daemon without start settings', '0.2.0', UNKNOWN, {}, '`keyspan down`'],
   ['a newer daemon', '0.100.0', DETACHED, {}, 'kits of Keyspan 0.100.0'],
 ])('%s gets no request, and its remedy is named', async (_, version, started, status, remedy) => {
   await using fake = await startFake(version, started, status);
@@ -47,11 +45,4 @@ test('a process asks each daemon once, and asks again after a restart', async ()
   await expect(callOperator(fake.home, 'SnapshotList')).rejects.toMatchObject({
     code: 'KeyspanRefused',
   });
-});
-
-test('restart leaves a daemon running whose settings it cannot keep', async () => {
-  await using fake = await startFake('0.2.0', UNKNOWN);
-  const { code, stderr } = await quickKeyspan(['restart'], { home: fake.home.root });
-  expect([code, stderr]).toEqual([1, expect.stringContaining('`keyspan down`')]);
-  expect(fake.calls.map(({ action }) => action)).not.toContain('Shutdown');
 });

@@ -18,6 +18,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { currentPlatform } from '../../src/native-files/platform.js';
+import { FLAGS } from '../../src/settings/flags.js';
 import { packageFile } from '../../src/core/package-file.js';
 import { extendEnvironment, pypiPackages } from '../support/programs/current-python.js';
 import { goProgram, QUICK_BUILD } from '../support/programs/go.js';
@@ -106,7 +107,7 @@ describe('the Python kit', () => {
   const bin = (name: string): string => join(folder, 'venv/bin', name);
   beforeAll(async () => {
     folder = createProject('python');
-    const forTests = ['pytest==9.2.0', 'pytest-xdist==3.9.0', 'boto3==1.45.15', 'moto==5.2.7'];
+    const forTests = ['pytest==9.2.0', 'pytest-xdist==3.9.0', 'boto3==1.45.16', 'moto==5.2.7'];
     const neighbors = ['pyfakefs==6.3.2', 'freezegun==1.5.5', 'pytest-socket==0.8.1'];
     const retries = 'pytest-rerunfailures==16.7';
     tools = pypiPackages([...forTests, ...neighbors, retries, 'mypy==2.5.0', 'ruff==0.17.9']);
@@ -150,6 +151,18 @@ describe('the Python kit', () => {
     ]);
     const reported = [...output.matchAll(/refused during this test:\n.*\n.*alias\/(\w+)/g)];
     expect(reported.map(([, phase]) => phase)).toEqual(['setup', 'teardown', 'call']);
+  });
+
+  test("takes every option's path from the folder in which pytest starts", async () => {
+    const paths = FLAGS.filter(({ type }) => type.kind === 'path').map(({ long }) => `--${long}`);
+    const help = await outputIn(folder, [bin('keyspan'), 'kit', '--help'], { PATH });
+    const options = paths.filter((option) => help.includes(`  ${option} <`));
+    const program = `import pathlib, sys; from keyspan.plugin import _split_options
+print(*_split_options(sys.argv[1], [pathlib.Path('/start')]))`;
+    const given = options.map((option) => `${option} a`).join(' ');
+    const words = await outputIn(folder, [bin('python'), '-c', program, given]);
+    expect(options).toEqual(expect.arrayContaining(['--reports', '--seed']));
+    expect(words.trim()).toBe(options.map((option) => `${option}=/start/a`).join(' '));
   });
 
   test("shares only botocore's own data between tests", MANY_STEPS, async () => {

@@ -17,7 +17,8 @@ import { expectHooksLeftOut, JAVASCRIPT_SUITE, NORMAL_RUN } from './set-up-chang
 import { UnpackedTarball } from './vitest-project.js';
 
 const VITEST = 'node_modules/vitest/vitest.mjs';
-const OLDEST = '3.2.4';
+const REFUSED = '3.2.4';
+const OLDEST = '4.1.0';
 const PREVIOUS = '4.1.12';
 
 let tarball: UnpackedTarball;
@@ -87,8 +88,7 @@ async function provide(version: string | undefined, { skip }: TestContext): Prom
   return tarball.createProject(join(program, '../../vitest'));
 }
 
-/** Without --minWorkers, this vitest terminates such threads in the middle of their tests. */
-const LASTING_THREADS = ['--pool=threads', '--no-isolate', '--minWorkers=3'];
+const LASTING_THREADS = ['--pool=threads', '--no-isolate'];
 
 const containing = (pattern: RegExp): unknown[] => [expect.stringMatching(pattern)];
 
@@ -98,6 +98,13 @@ const VERSIONS = [
   ["the checkout's vitest, in threads", ['--pool=threads'], undefined],
   ['the previous vitest', ['--pool=forks'], PREVIOUS],
 ] as const;
+
+test('an older vitest is refused by name, before anything starts', async (context) => {
+  const project = await provide(REFUSED, context);
+  const { code, stderr } = await start(project, ['node', VITEST, 'run', 'features/']).ended;
+  expect(stderr).toContain(`vitest ${REFUSED} is too old for Keyspan's plugin, which needs 4.1`);
+  expect(code).toBe(1);
+});
 
 test.for(sample(VERSIONS, 1))(
   'only the files and tests that a drill needs run with %s',
@@ -122,12 +129,7 @@ test.for(sample(VERSIONS, 1))(
   },
 );
 
-test.for(
-  sample(
-    VERSIONS.filter(([, , wanted]) => wanted !== OLDEST),
-    1,
-  ),
-)(
+test.for(sample(VERSIONS, 1))(
   'a drill leaves the changes of hooks alone with %s',
   MANY_STEPS,
   async ([, pool, wanted], context) => {

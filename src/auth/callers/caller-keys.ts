@@ -117,7 +117,7 @@ export class PermissiveKeys extends CallerKeys {
     if (builtIn) return { ...builtIn, isUnverified: true };
     const role = this.findRunningRole();
     if (role) return { id, secret: new Uint8Array(), principal: role, isUnverified: true };
-    return this.#unknownKeys.getOrCreate(id, () => {
+    return this.#unknownKeys.getOrInsertComputed(id, () => {
       const namesAccount = isAccount(id) && !this.#isSingleAccount;
       const principal = parsePrincipal(rootArn(namesAccount ? id : this.#account));
       return { id, secret: new Uint8Array(), principal, isUnverified: true };

@@ -182,7 +182,7 @@ export class Directory implements Identities, AsyncDisposable {
     if (this.#derived.generation !== generation) {
       this.#derived = { generation, values: new BoundedMap(DERIVED_MAX) };
     }
-    return this.#derived.values.getOrCreate(name, compute) as T;
+    return this.#derived.values.getOrInsertComputed(name, compute) as T;
   }
 
   hasPrincipals(account: string): boolean {

@@ -194,7 +194,7 @@ const cache = new BoundedMap<PolicyDocument>(LIMITS.policy_cache_max);
  * @throws MalformedPolicyDocumentException
  */
 export function cachedPolicy(text: string, kind: PolicyKind): PolicyDocument {
-  return cache.getOrCreate(`${kind}\n${text}`, () => readPolicy(text, kind));
+  return cache.getOrInsertComputed(`${kind}\n${text}`, () => readPolicy(text, kind));
 }
 
 interface PolicyContext {

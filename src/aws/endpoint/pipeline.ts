@@ -6,6 +6,7 @@ import { restrictKeys, type Admission } from '../../auth/known-secret.js';
 import { DroppedResponse, type ApplicationFaults } from '../../core/faults/application-faults.js';
 import type { Clock } from '../../core/clock.js';
 import { KeyspanError } from '../../core/errors.js';
+import { unwrapError } from '../../core/errors/suppressed.js';
 import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
@@ -128,7 +129,8 @@ export class Pipeline {
     return true;
   }
 
-  #toPublicError(codec: Codec, err: unknown, requestId: string): Failure {
+  #toPublicError(codec: Codec, thrown: unknown, requestId: string): Failure {
+    const err = unwrapError(thrown);
     const error = codec.toPublicError(err);
     if (error.cause === err) this.#options.log.error({ err, requestId }, 'an AWS request failed');
     return error;

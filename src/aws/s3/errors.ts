@@ -1,6 +1,7 @@
 import type { ErrorDetail } from '../../core/errors/detail.js';
 import { InjectedError } from '../../core/faults/application-faults.js';
 import { isKeyspanError } from '../../core/errors.js';
+import { unwrapError } from '../../core/errors/suppressed.js';
 import { readUnavailableCause } from '../../core/errors/unavailable.js';
 import type { DenialExplanation } from '../../protocol/aws/policy-explanation.js';
 
@@ -190,7 +191,8 @@ export const unsupported = (what: string): S3Error =>
 const DISK_FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 /** Returns the error that the caller sees. An internal error becomes its cause. */
-export function toS3Error(cause: unknown): S3Error {
+export function toS3Error(thrown: unknown): S3Error {
+  const cause = unwrapError(thrown);
   if (cause instanceof S3Error) return cause;
   if (cause instanceof InjectedError) {
     return new S3Error(cause.code as S3ErrorCode, cause.message, { detail: cause.detail });

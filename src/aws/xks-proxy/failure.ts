@@ -1,4 +1,5 @@
 import { isKeyspanError, type ErrorCode } from '../../core/errors.js';
+import { unwrapError } from '../../core/errors/suppressed.js';
 import { readUnavailableCause, UNAVAILABLE_MESSAGES } from '../../core/errors/unavailable.js';
 import { XKS_BOUNDS } from '../../core/key-stores/xks-bounds.js';
 import type { XksErrorName } from '../../protocol/xks/errors.js';
@@ -60,7 +61,8 @@ const XKS_ERROR_BY_CODE: Partial<Readonly<Record<ErrorCode, readonly [XksErrorNa
 };
 
 /** Converts any error to an XKS error. */
-export function toXksRefusal(error: unknown): XksRefusal {
+export function toXksRefusal(thrown: unknown): XksRefusal {
+  const error = unwrapError(thrown);
   if (error instanceof XksRefusal) return error;
   const cause = isKeyspanError(error) ? readUnavailableCause(error.detail) : undefined;
   if (cause)

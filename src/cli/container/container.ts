@@ -1,5 +1,7 @@
 // The entry points and the health check of the images (docs/guides/containers.md).
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { get, type IncomingMessage } from 'node:http';
 import { findHome } from '../../home/find-home.js';
 import { callOperator } from '../../installation/operator-client.js';
 import { FLAGS } from '../../settings/flags.js';
@@ -30,5 +32,9 @@ async function checkHealth(): Promise<number> {
   const { aws, awsNotice } = (await callOperator(findHome(), 'Status')).endpoints;
   // it still serves the HSMs' ports, and other containers in its network namespace
   if (awsNotice !== undefined) note(awsNotice);
-  return (await fetch(`${aws}/ping`)).ok ? EXIT.ok : EXIT.failed;
+  // `fetch` and the global agent would use a proxy that the container's variables name
+  const request = get(`${aws}/ping`, { agent: false });
+  const [response] = (await once(request, 'response')) as [IncomingMessage];
+  response.resume();
+  return response.statusCode === 200 ? EXIT.ok : EXIT.failed;
 }

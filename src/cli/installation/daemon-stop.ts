@@ -5,7 +5,6 @@ import { LIMITS } from '../../core/limits.js';
 import type { Home } from '../../core/home-paths.js';
 import { signalUnlessGone } from '../../core/processes/process-identity.js';
 import { line } from '../../core/text/printable-text.js';
-import { askIfKnown } from '../../installation/daemon-version.js';
 import { callAnyVersion, isDaemonGone } from '../../installation/operator-client.js';
 import { whyUnreachable } from '../../installation/operator-transport.js';
 import { waitForExit } from '../../installation/daemon-process.js';
@@ -13,7 +12,7 @@ import type { SharedOptions } from '../../terminal/global-options.js';
 import { note } from '../../terminal/output.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { formatClosingLine } from '../../protocol/keyspan/request-check.js';
-import { findDaemon, findStopSignal } from '../../home/home-processes.js';
+import { findDaemon, STOP_SIGNAL } from '../../home/home-processes.js';
 import { describeStop, isHomeless, type HomeReport } from './homeless-daemon.js';
 
 export interface StopOptions extends SharedOptions {
@@ -57,7 +56,7 @@ export async function stopBeforeStart(
   options: StopOptions,
   status: InstallationStatus,
 ): Promise<void> {
-  const settings = status.ephemeral ? await askIfKnown(home, 'StartSettings') : undefined;
+  const settings = status.ephemeral ? await callAnyVersion(home, 'StartSettings') : undefined;
   if (settings?.hasOwner) {
     const message =
       line`${home.root} was ${status.homeChange ?? ''}, but belongs to a command or a test that ` +
@@ -82,11 +81,9 @@ async function requestShutdown(home: Home, timeoutMs: number): Promise<HomeRepor
     if (!isDaemonGone(error) && existsSync(home.operatorSocket)) throw error;
   }
   // the daemon is starting or already stopping, or its socket was deleted
-  // the signal is read first, because the daemon removes its record shortly before it exits
-  const signal = findStopSignal(home);
   const running = findDaemon(home);
   if (running) {
-    signalUnlessGone(running.pid, signal);
+    signalUnlessGone(running.pid, STOP_SIGNAL);
     return { pid: running.pid };
   }
   const reason = whyUnreachable(home);

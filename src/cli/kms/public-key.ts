@@ -43,6 +43,5 @@ export async function exportPublicKey(options: PublicKeyOptions): Promise<number
   return EXIT.ok;
 }
 
-/** Node.js would have to parse the key to do this, and cannot parse every spec. */
 const toPem = (base64: string): string =>
   `-----BEGIN PUBLIC KEY-----\n${base64.replaceAll(/.{1,64}/g, '$&\n')}-----END PUBLIC KEY-----\n`;

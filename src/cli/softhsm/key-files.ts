@@ -59,7 +59,7 @@ function decryptKey(key: Buffer, passphrase: string): string | undefined {
   }, undefined);
 }
 
-/** Node.js cannot read PKCS #12. Archives from older tools need OpenSSL's legacy ciphers. */
+/** Uses the program, because archives from older tools need OpenSSL's legacy ciphers. */
 function openArchive(input: Buffer, password: string): string | undefined {
   const env = { ...process.env, ARCHIVE_PASSWORD: password };
   for (const extra of [[], ['-legacy']]) {

@@ -1,5 +1,5 @@
-// The connection is already authenticated, so these signers compute no signature. They only tell
-// the request handler for whom a request was meant, and stop one that would take another way.
+// The connection is already authenticated, so this signer computes no signature. It only tells
+// the request handler for whom a request was meant, and stops one that would take another way.
 import { describeSigning, usageError } from './request-checks.js';
 import type { SdkRequest } from './sdk-types.js';
 
@@ -14,12 +14,6 @@ interface IdentityProviders {
 interface SigningProperties {
   readonly region: string;
   readonly config: { readonly requestHandler: unknown };
-}
-
-interface LegacySignerOptions {
-  readonly region: string;
-  readonly requestHandler: unknown;
-  credentials(): Promise<Identity>;
 }
 
 const SIGV4 = 'aws.auth#sigv4';
@@ -37,24 +31,7 @@ export function createSigningOptions(requestHandler: unknown): object {
     return request;
   };
 
-  /** For the SDKs of early 2024, which ignore `httpAuthSchemes`. */
-  class LegacySigner {
-    readonly #options: LegacySignerOptions;
-
-    constructor(options: LegacySignerOptions) {
-      this.#options = options;
-    }
-
-    async sign(request: SdkRequest): Promise<SdkRequest> {
-      const config = this.#options;
-      return sign(request, await config.credentials(), { region: config.region, config });
-    }
-  }
-
   const identityProvider = (providers: IdentityProviders): unknown =>
     providers.getIdentityProvider(SIGV4);
-  return {
-    httpAuthSchemes: [{ schemeId: SIGV4, identityProvider, signer: { sign } }],
-    signerConstructor: LegacySigner,
-  };
+  return { httpAuthSchemes: [{ schemeId: SIGV4, identityProvider, signer: { sign } }] };
 }

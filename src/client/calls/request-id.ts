@@ -48,7 +48,7 @@ function toListing(this: Error): Error {
   listings.set(this, listing);
   return Object.defineProperties(listing, {
     ...Object.getOwnPropertyDescriptors(this),
-    // newer versions of Node.js have a getter here, which works only on the original
+    // Node.js has a getter here, which works only on the original
     stack: { value: this.stack, configurable: true },
     requestId: { value: requestId, enumerable: true, configurable: true },
   });

@@ -22,7 +22,7 @@ export function searchWithAliases(directory: string, listTargets: (alias: string
     if (present.length > 0) return present;
     if (after === undefined) logged.delete(key);
     const { console_audit_search_max_bytes: maxBytes } = LIMITS;
-    return await logged.getOrCreate(key, () => findLoggedTargets(directory, key, maxBytes));
+    return await logged.getOrInsertComputed(key, () => findLoggedTargets(directory, key, maxBytes));
   }
   return async (search: Search): Promise<AuditPage> => {
     const aliasTargets = await findTargets(search);

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { decodeText, InputError } from './input-text.js';
+import { unwrapError } from '../errors/suppressed.js';
 import { printable } from './printable-text.js';
 import { adviseOnPath } from './typed-paths.js';
 
@@ -72,7 +73,8 @@ export function toFileError(
 export function withFile<T>(path: string, what: 'read' | 'written', work: () => T): T {
   try {
     return work();
-  } catch (error) {
+  } catch (thrown) {
+    const error = unwrapError(thrown);
     throw toFileError(error, path, what) ?? error;
   }
 }
@@ -84,7 +86,8 @@ export async function withFileAsync<T>(
 ): Promise<T> {
   try {
     return await work();
-  } catch (error) {
+  } catch (thrown) {
+    const error = unwrapError(thrown);
     throw toFileError(error, path, what) ?? error;
   }
 }

@@ -28,12 +28,7 @@ import type { DaemonConfig } from '../config.js';
 import { tryOr } from '../../core/fallback.js';
 import { flushPathSync } from '../../core/files/flush.js';
 import { readMemoryKills } from '../../core/processes/memory-kills.js';
-import {
-  describeProcess,
-  findDaemon,
-  findOwnProcess,
-  STOP_SIGNAL,
-} from '../../home/home-processes.js';
+import { describeProcess, findDaemon, findOwnProcess } from '../../home/home-processes.js';
 import { inUse } from './store-folder.js';
 
 /** The permanent properties of an installation: its addresses and its AWS partition. */
@@ -131,7 +126,6 @@ export function recordDaemon(home: Home): void {
     v: 1,
     ...describeProcess(home.root),
     runtime,
-    stopSignal: STOP_SIGNAL,
     memoryKills: readMemoryKills(),
   };
   try {

@@ -3,6 +3,7 @@
 import type { Readable } from 'node:stream';
 import { deserialize, serialize } from 'node:v8';
 import { isErrorCode, isKeyspanError, KeyspanError } from '../../core/errors.js';
+import { unwrapError } from '../../core/errors/suppressed.js';
 import { readDetail } from '../../core/errors/detail.js';
 import { LIMITS } from '../../core/limits.js';
 
@@ -43,7 +44,8 @@ export async function readMessage(stream: Readable): Promise<unknown> {
 
 const MESSAGE_MAX_CHARS = 4_096;
 
-export function encodeError(error: unknown): string {
+export function encodeError(thrown: unknown): string {
+  const error = unwrapError(thrown);
   const known = isKeyspanError(error) ? error : new KeyspanError('InternalFailure');
   const { code, message, detail, awsMessage } = known;
   const cut = (text: string | undefined) => text?.slice(0, MESSAGE_MAX_CHARS);

@@ -46,6 +46,6 @@ export class ObjectCounts {
 
   #find({ application, request }: FinishedCall): Map<ObjectClass, number> {
     const token = findSession(application, request.args[0] as number)?.token;
-    return this.#tokens.getOrCreate(token ?? '', () => new Map());
+    return this.#tokens.getOrInsertComputed(token ?? '', () => new Map());
   }
 }

@@ -90,7 +90,10 @@ export class SessionCheck {
     const key = String(handle);
     // Keyspan's module opens an inherited session again, but a watched library just uses it
     const session = this.#isWatchedChild
-      ? this.#sessions.getOrCreate(key, () => ({ isInherited: true, hasParentsOperation: true }))
+      ? this.#sessions.getOrInsertComputed(key, () => ({
+          isInherited: true,
+          hasParentsOperation: true,
+        }))
       : this.#sessions.get(key);
     if (!session?.isInherited) return [];
     const isStep = RELAYED_CALLS[call]?.effect === 'operation' || call === 'C_FindObjects';

@@ -133,7 +133,7 @@ export class TokenKeys {
   }
 
   #add(name: string, { token, id, flags, isNamed, searchable }: NewKey): void {
-    const all = this.#created.getOrCreate(name, () => {
+    const all = this.#created.getOrInsertComputed(name, () => {
       return { token, id, count: 0, flags: 0, isAmbiguous: false, searchable: new Set() };
     });
     this.#countId(all, 1);

@@ -1,4 +1,5 @@
 import { KeyspanError, isKeyspanError, hasDefaultMessage } from '../../core/errors.js';
+import { unwrapError } from '../../core/errors/suppressed.js';
 import { CKR } from '../../core/pkcs11.js';
 import { P11Failure, fail } from '../failure.js';
 
@@ -40,9 +41,10 @@ const CODES: Readonly<Record<string, keyof typeof CKR>> = {
  * @param overrides more specific return values for this operation
  */
 export function returnValue(
-  error: unknown,
+  thrown: unknown,
   overrides: Readonly<Record<string, keyof typeof CKR>> = {},
 ): number | undefined {
+  const error = unwrapError(thrown);
   if (error instanceof P11Failure) return error.rv;
   if (!isKeyspanError(error)) return undefined;
   const name = overrides[error.code] ?? CODES[error.code] ?? 'DEVICE_ERROR';

@@ -2,14 +2,13 @@ import { randomInt } from 'node:crypto';
 import type { Partition } from '../../cluster/partitions/partition.js';
 import type { Partitions } from '../../cluster/partitions/partitions.js';
 import { LIMITS } from '../../core/limits.js';
-import { CKF, CKM, CKR } from '../../core/pkcs11.js';
+import { CKF, CKR } from '../../core/pkcs11.js';
 import type { P11AttributeBuffer } from '../../protocol/p11/attributes.js';
 import type { P11Args, P11CkVersion, P11Values } from '../../protocol/p11/calls.js';
 import { updatedParameter } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import type { P11Version } from '../../protocol/p11/wire.js';
 import { fail } from '../failure.js';
-import { explainOldOpenSsl } from './own-refusals.js';
 import { ProfileView } from './profile-view.js';
 import { describeLibrary, SLOT_CALLS } from './slot-calls.js';
 import { Slots } from './slots.js';
@@ -103,9 +102,7 @@ export class TokenApplication {
     if (call === 'C_GetAttributeValue') checkBuffers(args[2] as readonly P11AttributeBuffer[]);
     const relayed = RELAYED_CALLS[call];
     if (!relayed) throw fail('FUNCTION_NOT_SUPPORTED');
-    const relay = () => session.client.relay(session, request, relayed);
-    const reason = explainOldOpenSsl(request);
-    const values = reason === undefined ? relay() : this.#refuseIfHasMlDsa(reason).then(relay);
+    const values = session.client.relay(session, request, relayed);
     if (call === 'C_GetSessionInfo') return values.then(([, ...rest]) => [session.slot, ...rest]);
     if (call !== 'C_DeriveKey2') return values;
     const [, mechanism] = args as P11Args<'C_DeriveKey2'>;
@@ -119,11 +116,6 @@ export class TokenApplication {
   }
 
   /** A SoftHSM2 without ML-DSA gives its own error. */
-  async #refuseIfHasMlDsa(reason: string): Promise<void> {
-    const mechanisms = await this.partitions.mechanisms();
-    if (mechanisms.some(([type]) => type === CKM.ML_DSA)) throw fail('MECHANISM_INVALID', reason);
-  }
-
   #findSession(handle: number): TokenSession {
     const session = this.sessions.get(handle);
     if (session?.client.isOver) this.#drop(session.client);

@@ -4,6 +4,7 @@ import { packageFile } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
 import type { RoutingOptions } from '../../installation/routing/service-endpoints.js';
 import { FLAGS, formatFlag } from '../../settings/flags.js';
+import { requireCurrentNode } from '../current-node.js';
 import { refuseUnknownOptions } from '../option-names.js';
 import type { KeyspanOptions } from '../start.js';
 import { leaveOutFiles, type Project } from './chosen-tests.js';
@@ -47,6 +48,13 @@ interface TestConfig {
   server?: { deps?: { inline?: true | (string | RegExp)[] } };
 }
 
+interface PluginContext {
+  readonly project: Project & { config: TestConfig };
+  readonly vitest: { readonly version: string };
+}
+
+/** the first version with `TestRunner` */
+const OLDEST_VITEST = '4.1';
 const GLOBAL_SETUP = 'dist/library/vitest-global-setup.mjs';
 const SETUP_FILE = 'dist/library/vitest-setup.mjs';
 /** Vite gives this module the running vitest, whereas Node.js might find another copy or none. */
@@ -58,19 +66,29 @@ const FIXTURES = /\/dist\/library\/vitest\.mjs$/;
  * @throws KeyspanError KeyspanUsage if an option is unknown or has the wrong type
  */
 export function keyspan(options: VitestOptions = {}): VitestPlugin {
+  requireCurrentNode();
   refuseUnknownOptions(options, ['separate', 'perService', 'except', 'with', 'keepAws']);
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const words = Object.fromEntries(given.map(([name, value]) => [name, formatOption(name, value)]));
   const plugin = {
     name: 'keyspan',
     config: (config: { test?: TestConfig }) => addKit((config.test ??= {}), words),
-    configureVitest: ({ project }: { project: Project & { config: TestConfig } }) => {
+    configureVitest: ({ project, vitest }: PluginContext) => {
+      requireCurrentVitest(vitest.version);
       // the command line can switch to a browser after `config` has run
       if (project.config.browser?.enabled) removeKit(project.config);
       leaveOutFiles(project);
     },
   };
   return plugin;
+}
+
+function requireCurrentVitest(version: string): void {
+  if (version.localeCompare(OLDEST_VITEST, 'en', { numeric: true }) >= 0) return;
+  const message =
+    line`vitest ${version} is too old for Keyspan's plugin, which needs ${OLDEST_VITEST} or newer. ` +
+    'Run: npm install --save-dev vitest@latest';
+  throw new KeyspanError('KeyspanConfig', message);
 }
 
 /** It changes the settings in place, because Vite would put returned files after the project's. */

@@ -12,7 +12,7 @@ interface Hooks {
   unshift(hook: Hook): unknown;
 }
 
-/** The part of vitest's `TestRunner` that this file uses. It is new in vitest 4.1. */
+/** The part of vitest's `TestRunner` that this file uses. */
 export interface SuiteHooks {
   getSuiteHooks(suite: RunnerTestSuite): Record<'beforeEach' | 'afterEach', Hooks> & {
     readonly beforeAll: { unshift(hook: () => Promise<void>): unknown };

@@ -58,14 +58,14 @@ export async function connect(): Promise<Keyspan> {
   }
 }
 
-export async function beginFile(task: RunnerTestFile, hooks?: SuiteHooks): Promise<void> {
+export async function beginFile(task: RunnerTestFile, hooks: SuiteHooks): Promise<void> {
   await endFile();
   leaveOutTests(task);
   const installation = await connect();
   file = new TestFile(task, installation, describeRunner());
   await file.begin();
   const mark = createSetUpMarker(installation.home, describeRunner());
-  if (!mark || !hooks) return;
+  if (!mark) return;
   phases = new HookPhases(mark);
   await phases.begin(task, hooks);
 }

@@ -34,7 +34,7 @@ const read = (pid: number, name: string): string =>
 export function isFromHook(socket: Socket): boolean {
   const isLocal = socket.remoteAddress === socket.localAddress;
   const pid = isLocal && findSocketOwner(socket)?.program;
-  return !!pid && answers.getOrCreate(`${pid} ${startTime(pid)}`, () => hasMark(pid));
+  return !!pid && answers.getOrInsertComputed(`${pid} ${startTime(pid)}`, () => hasMark(pid));
 }
 
 function hasMark(first: number): boolean {

@@ -31,7 +31,7 @@ afterAll(() => keyspan?.stop());
 
 const countKeys = async (): Promise<number> => (await client.kms.listKeys()).Keys.length;
 
-describe.each(['newest', '3.600.0', '3.496.0'])('the SDK in version %s', (version) => {
+describe.each(['newest', '3.600.0'])('the SDK in version %s', (version) => {
   let sdk = newest;
   const connect = (options = {}) => new sdk.KMS({ ...client.awsConfig, ...options });
   beforeAll(async () => {

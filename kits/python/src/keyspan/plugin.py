@@ -14,7 +14,7 @@ from keyspan._engine import Engine
 from keyspan._outcome import Outcome
 from keyspan._phases import Phases
 
-_PATH_OPTIONS = ("--seed", "--module")
+_PATH_OPTIONS = ("--module", "--reports", "--seed")
 _SETTINGS_FILE = "keyspan.config.yaml"
 # a conftest.py may call keyspan.start before pytest is configured
 _PHASES = Phases()

@@ -20,7 +20,6 @@ import {
 } from '../../../installation/daemon-process.js';
 import { DaemonFile } from '../../../installation/daemon-file.js';
 import { requireOwnHome } from '../../../home/home-owner.js';
-import { askIfKnown, CANNOT_RESTART } from '../../../installation/daemon-version.js';
 import {
   callAnyVersion,
   callOperator,
@@ -77,17 +76,10 @@ async function replaceHomelessDaemon(
   status: InstallationStatus,
   given: UpOptions,
 ): Promise<number> {
-  const last = describeStart(status, await readStartSettings(home));
+  const last = describeStart(status, await callAnyVersion(home, 'StartSettings'));
   const hsms = isHome(home) ? undefined : status.cluster?.hsms.length;
   // it reads its seed and tokens before it ends the old daemon
   return await up({ ...(hsms && { hsms }), ...(await inheritForRestart(home, last, given)) });
-}
-
-/** @throws KeyspanError KeyspanRefused if a restart would lose them */
-async function readStartSettings(home: Home): Promise<StartSettings> {
-  const settings = await askIfKnown(home, 'StartSettings');
-  if (settings) return settings;
-  throw new KeyspanError('KeyspanRefused', `The daemon has another version. ${CANNOT_RESTART}`);
 }
 
 /** A daemon that this command started would run outside the service, and block it. */
@@ -133,7 +125,7 @@ async function replaceDaemon(
   status: InstallationStatus,
   given: UpOptions,
 ): Promise<number> {
-  const previous = await readStartSettings(home);
+  const previous = await callAnyVersion(home, 'StartSettings');
   requireRestartable(status, previous);
   const last = describeStart(status, previous);
   using seed = openSeed(given);

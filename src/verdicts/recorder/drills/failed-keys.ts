@@ -20,7 +20,9 @@ export class FailedKeys {
   identify({ call, process }: Omit<Site, 'key'>, key: CallKey): CallKey {
     const id = toSiteId({ call, process });
     const failed = this.#failed.get(id);
-    const same = key.isAnonymous ? this.#known.getOrCreate(key.id, () => failed ?? key) : key;
+    const same = key.isAnonymous
+      ? this.#known.getOrInsertComputed(key.id, () => failed ?? key)
+      : key;
     if (same.id === failed?.id) this.#failed.delete(id);
     return same;
   }

@@ -139,7 +139,7 @@ export class Pkcs11Keys {
   }
 
   #findObject(session: string, handle: unknown): CallKey {
-    return this.#objects.getOrCreate(locateHandle(session, handle), createAnonymousKey);
+    return this.#objects.getOrInsertComputed(locateHandle(session, handle), createAnonymousKey);
   }
 }
 

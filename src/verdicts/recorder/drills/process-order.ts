@@ -57,10 +57,13 @@ export class ProcessOrder {
 
   /** Reads what Linux says about a process, which it does only while the process exists. */
   describe(caller: Caller): Description {
-    return this.#descriptions.getOrCreate(`${caller.program} ${caller.programName}`, () => ({
-      args: readArguments(caller),
-      started: rankStart(caller),
-    }));
+    return this.#descriptions.getOrInsertComputed(
+      `${caller.program} ${caller.programName}`,
+      () => ({
+        args: readArguments(caller),
+        started: rankStart(caller),
+      }),
+    );
   }
 
   /** @returns undefined if the process is unknown, or one too many */

@@ -235,7 +235,7 @@ export class Sites {
   #identify(caller: Caller, test: string | undefined): Subject | undefined {
     if (!this.#parts.isByTest) return this.#processes.identify(caller);
     if (test === undefined) return undefined;
-    return this.#testSubjects.getOrCreate(test, () => describeTest(test));
+    return this.#testSubjects.getOrInsertComputed(test, () => describeTest(test));
   }
 
   #isTargetProcess(process: Subject | undefined, target: SiteTarget): boolean {

@@ -53,7 +53,7 @@ export class RepeatedRequests {
 
   #noteLookup(request: KeyRequest): void {
     const { action, key } = request;
-    const history = this.#keys.getOrCreate(key, () => ({ lookups: new Map(), served: 0 }));
+    const history = this.#keys.getOrInsertComputed(key, () => ({ lookups: new Map(), served: 0 }));
     const series =
       history.lookups.get(action) ??
       new RequestSeries(this.#list, {
@@ -70,7 +70,7 @@ export class RepeatedRequests {
     const { key, value } = request;
     this.#countLookups(key);
     if (value === undefined) return;
-    const series = this.#decryptions.getOrCreate(value, () => {
+    const series = this.#decryptions.getOrInsertComputed(value, () => {
       return new RequestSeries(this.#list, {
         rule: 'repeated-decrypt',
         scope: this.scope,

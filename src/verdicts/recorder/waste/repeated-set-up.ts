@@ -147,7 +147,7 @@ export class RepeatedSetUp {
       const objects = found.map(identify).sort();
       // most searches have one result, which needs no digest to stay small
       const result = objects.length === 1 ? objects[0] : digest(objects.join(' '));
-      const tally = this.#searches.getOrCreate(`${template} ${result}`, () => ({
+      const tally = this.#searches.getOrInsertComputed(`${template} ${result}`, () => ({
         rule: 'repeated-search',
         scope: this.scope,
         count: 0,
