@@ -107,17 +107,17 @@ describe('a signed request', () => {
   });
 
   const WAY = ['s3.eu-west-3.amazonaws.com', 'arn:aws:s3:::letters', 'vpc-1'];
-  const NOTHING = [undefined, undefined, undefined];
+  const NOTHING = [undefined, undefined, undefined, false];
 
   test.each([
-    [true, WAY],
+    // a service always uses TLS
+    [true, [...WAY, true]],
     [false, NOTHING],
     [undefined, NOTHING],
   ])('carries its origin only if the header is trusted: %s', async (trust, expected) => {
     const origins: unknown[] = [];
     const perform: AwsOperations['perform'] = async (_action, _params, { origin }) => {
-      origins.push([origin.viaService, origin.sourceArn, origin.vpcEndpoint?.vpc]);
-      expect(origin.isSecure).toBe(origin.viaService !== undefined);
+      origins.push([origin.viaService, origin.sourceArn, origin.vpcEndpoint?.vpc, origin.isSecure]);
       return {};
     };
     const { url } = await scene(perform, { trustServiceHeader: trust });
