@@ -163,6 +163,8 @@ print(*_split_options(sys.argv[1], [pathlib.Path('/start')]))`;
     const words = await outputIn(folder, [bin('python'), '-c', program, given]);
     expect(options).toEqual(expect.arrayContaining(['--reports', '--seed']));
     expect(words.trim()).toBe(options.map((option) => `${option}=/start/a`).join(' '));
+    const inHome = [bin('python'), '-c', program, '--reports ~/a'];
+    expect(await outputIn(folder, inHome, { HOME: '/user' })).toBe('--reports=/user/a\n');
   });
 
   test("shares only botocore's own data between tests", MANY_STEPS, async () => {

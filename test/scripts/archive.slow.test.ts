@@ -79,6 +79,11 @@ test("without the system's libatomic, the archive supplies only that", async () 
   expect([...own]).toEqual(['atomic/libatomic.so.1']);
 });
 
+test('where its own libraries are needed, a path with a semicolon is named', async () => {
+  const mounts = ['--ro-bind', root, '/a;b', ...replace('/a;b/runtime/node', 'exit 127')];
+  await expect(runMinimal(['/a;b/bin/keyspan', 'version'], mounts)).rejects.toThrow('semicolon');
+});
+
 test('it has every native file, and the licence of everything', () => {
   const names = (Object.keys(ARTIFACTS) as ArtifactName[]).filter(existsForPlatform);
   const native = ['any', currentPlatform()].flatMap((folder) =>

@@ -39,7 +39,7 @@ def _split_options(text: str, folders: list[Path]) -> Iterator[str]:
     for word in words:
         option, equals, value = word.partition("=")
         if option in _PATH_OPTIONS and (name := value if equals else next(words, "")):
-            paths = [folder / name for folder in folders]
+            paths = [folder / Path(name).expanduser() for folder in folders]
             yield f"{option}={next(filter(Path.exists, paths), paths[0])}"
         else:
             yield word
