@@ -20,7 +20,8 @@ const RSA_BITS = { min: 2_048, max: 4_096, step: 256 };
  * @throws unless it is positive and less than the curve's order
  */
 function checkPrivateNumber(key: KeyObject): void {
-  // this throws for a number that is too long, on which asymmetricKeyDetails aborts the process
+  // this throws for a number that is too long, on which the next calls abort Node.js 26.0
+  wipe(key.export({ format: 'der', type: 'sec1' }));
   const number = key.export({ format: 'raw-private' });
   try {
     const { namedCurve } = key.asymmetricKeyDetails ?? {};
