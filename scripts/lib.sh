@@ -79,7 +79,11 @@ package_of() {
     *:ssh) printf openssh-clients ;;
     *:sshd) printf openssh-server ;;
     apt-get:jdk)
-      if lacks_current_jdk; then printf default-jdk-headless; else printf openjdk-25-jdk-headless; fi
+      if lacks_current_jdk; then
+        printf default-jdk-headless
+      else
+        printf openjdk-25-jdk-headless
+      fi
       ;;
     apk:jdk) printf openjdk25-jdk ;;
     brew:jdk) printf openjdk ;;

@@ -248,7 +248,7 @@ note_trial() {
   echo "$1 $result" >> "$WORK/trials"
   return 1
 }
-# Stops at the first key that works.
+# Stops at the first key that works. The caller repeats this for a minute, with at most 25 keys.
 try_keys() {
   local arn state
   : > "$WORK/trials"

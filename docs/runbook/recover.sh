@@ -59,6 +59,7 @@ stage_recover() {
   list_keys "$ADMIN" > /dev/null
   restore_like_cluster "recovers $CLUSTER"
   CLONE=$RESTORED SOURCE=$RESTORED
+  # move lists no backup of this cluster, which has only the keys of its source. A deleted cluster loses its tags, so a file names it.
   echo "$CLONE" >> temporary-clusters
   echo "$CLONE is temporary, and is billed until you delete it. When your keys work again, run this. Add any that you give up to GIVE_UP_KEYS:"
   print_command retire CLUSTER="$CLONE" NEW_CLUSTER="$CLUSTER" DELETE_CLUSTER=

@@ -117,8 +117,8 @@ only under Node.js.
 ## How a stream can lose data
 
 \`encryptStream\` cannot see behind its source. If other code reads from your generator, or a new
-source wraps a stream or generator that was read before, the file is valid but lacks that data. So
-it does if a stream ends early without an error, as an HTTP/2 download can.
+source wraps a stream or generator that was read before, the file is valid but lacks that data.
+The same happens if a stream ends early without an error, as an HTTP/2 download can.
 
 <!-- generated from the types and doc comments by scripts/generate-pages -->
 `;

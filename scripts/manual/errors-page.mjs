@@ -23,29 +23,16 @@ function formatTable(codes) {
   return `| code | meaning |\n|---|---|\n${rows.join('')}`;
 }
 
-function formatNames(codes) {
-  const names = codes.toSorted().map((code) => `\`${code}\``);
-  return `**Codes:** ${names.join(', ')}.`.replaceAll(/(.{1,120})(?: |$)/g, '$1\n');
-}
-
 const FAMILIES = [
   {
     title: 'Returned by the service',
-    text: `These errors have the same names as on AWS. IAM and STS use shorter names for
-some errors, such as \`AccessDenied\` and \`ValidationError\`. The client library throws each error
-as a \`ServiceError\`. The \`keyspan\` command exits with code 254.
+    text: `The errors of AWS's APIs have the same codes and meanings as on AWS.
+The client library throws each as a \`ServiceError\`. The \`keyspan\` command exits with code 254.
 
 The client library retries \`ThrottlingException\`, \`KeyUnavailableException\`,
 \`DependencyTimeoutException\` and \`KMSInternalException\` until the request's deadline.`,
-    owns: isAwsError,
-  },
-  {
-    title: 'Returned by EC2',
-    text: `EC2's codes mean the same as on AWS. Besides the codes below, EC2 returns
-\`InvalidParameterValue\`, \`AuthFailure\`, \`InvalidAction\`, \`InternalError\` and
-\`RequestLimitExceeded\`.`,
-    owns: (code) => code in EC2_ERRORS,
-    format: formatNames,
+    owns: (code) => isAwsError(code) || code in EC2_ERRORS,
+    isListed: false,
   },
   {
     title: 'Installation errors',
@@ -80,9 +67,9 @@ unless it stands for [a limit that waiting does not lift](limits.md#clusters).`,
   },
 ];
 
-const families = FAMILIES.map(({ title, text, owns, format = formatTable }) => {
-  const codes = Object.keys(ERRORS).filter(owns);
-  return `## ${title}\n\n${text}\n\n${format(codes)}`;
+const families = FAMILIES.map(({ title, text, owns, isListed = true }) => {
+  const table = isListed ? `\n${formatTable(Object.keys(ERRORS).filter(owns))}` : '';
+  return `## ${title}\n\n${text}\n${table}`;
 });
 
 const orphans = Object.keys(ERRORS).filter((code) => !FAMILIES.some(({ owns }) => owns(code)));
@@ -90,8 +77,7 @@ if (orphans.length > 0) throw new Error(`no error family covers ${orphans.join('
 
 const head = `# Errors
 
-Every error has a stable code, so compare codes and not messages. [S3](s3.md) returns
-AWS's codes, which are not repeated here.
+Every error has a stable code, so compare codes and not messages.
 
 ## Common mistakes
 

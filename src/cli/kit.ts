@@ -3,7 +3,7 @@ import { FLAGS_WITHOUT_RECOVERY } from '../settings/flags.js';
 import { withRouting } from './shared-options.js';
 import { MACHINE_OPTIONS, withStartOptions } from './start-options.js';
 
-/** `keyspan kit`: the engine of the kits for other languages (docs/reference/kit-protocol.md). */
+/** `keyspan kit`: the engine of the kits for other languages (kits/DESIGN.md). */
 export function define(program: Command): void {
   const command = program
     .command('kit')

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
+import { packageFile } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
 import { awsEnvironment } from '../support/kms/kms-client.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
@@ -96,7 +97,7 @@ test(
     await using scene = await S3Scene.open({}, { buckets: [{ name: 'state' }] });
     const { s3, daemon } = scene;
     const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
-    const [printed = ''] = blocksByHeading(PAGE, 'hcl').get(HEADING) ?? [];
+    const printed = readFileSync(packageFile('examples/tools/bucket.tf'), 'utf8');
     shell.write('main.tf', printed + COMPANIONS);
     const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
     const [apply = ''] = blocksByHeading(PAGE, 'bash').get(HEADING) ?? [];

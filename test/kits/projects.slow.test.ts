@@ -159,7 +159,8 @@ test('a Maven project with a parent POM and old SDKs', INSTALLING, async () => {
   );
   project.write('app/pom.xml', MODULE);
   const sources =
-    blocksByHeading('docs/guides/aws-endpoint.md', 'java').get('Old SDKs for Java') ?? [];
+    blocksByHeading('test/manual/walkthroughs/old-java-sdks.md', 'java').get('Old SDKs for Java') ??
+    [];
   for (const [index, source] of sources.entries())
     project.write(`app/src/test/java/Version${index + 1}Test.java`, source);
   const mvn = `mvn --batch-mode -Dmaven.repo.local='${repository}'`;

@@ -4,8 +4,8 @@ import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
-test('the page on differences prints what it shows', async () => {
-  await expectWalkthrough(['docs/reference/aws-differences.md'], (script) =>
+test('a missing role is counted, found by a check, and declared in a seed', async () => {
+  await expectWalkthrough(['test/manual/walkthroughs/missing-role.md'], (script) =>
     outputIn(temporaryDirectory(), ['bash', '-euc', script], withoutNpm()),
   );
 }, 120_000);

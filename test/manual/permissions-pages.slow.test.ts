@@ -7,7 +7,6 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { withoutNpm } from '../support/manual/manual-examples.js';
-import { expectTutorial } from '../support/manual/tutorial.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -19,8 +18,8 @@ async function follow(script: string): Promise<string> {
   return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
 }
 
-test('the tutorial works as it says', () =>
-  expectTutorial(['docs/tutorials/learn-an-iam-policy.md'], follow));
+test('a policy is learned for S3, and then finds a missing permission', () =>
+  expectWalkthrough(['test/manual/walkthroughs/learned-policy.md'], follow));
 
 test("a check sees the requests of a script's runs, which do not share their keys", async () => {
   const printed = await follow(`keyspan check -- sh -ec '

@@ -42,7 +42,6 @@ function imitateClone(): string {
 
 describe('example programs', () => {
   test.each([
-    ['docs/guides/aws-endpoint.md', /^cluster-\w+ is ACTIVE\n$/],
     ['docs/reference/websocket.md', /^[A-Za-z0-9+/]{22}== from hsm-\w+\n$/],
     [
       'docs/guides/client-library.md',

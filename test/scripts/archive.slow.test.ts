@@ -65,7 +65,8 @@ test('a moved, read-only archive uses the compiled code that it brings', async (
 });
 
 test("without the system's libatomic, the archive supplies only that", async () => {
-  const script = `pid=$(keyspan up --detach --hsms 1 --port 0 --json | grep -m 1 -oP '"pid": \\K\\d+')
+  const script = `pid=$(keyspan up --detach --hsms 1 --port 0 --json |
+    grep -m 1 -oP '"pid": \\K\\d+')
     cat /proc/$pid/maps; keyspan down`;
   const atomic = process.report
     .getReport()

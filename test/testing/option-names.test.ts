@@ -1,17 +1,22 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
+import { FLAGS } from '../../src/settings/flags.js';
 import { shareKeyspan, startKeyspan } from '../../src/testing/testing.js';
 import { keyspan } from '../../src/testing/vitest/config.js';
 
 const PAGE = readFileSync(packageFile('docs/reference/javascript-api.md'), 'utf8');
 
+const FLAGS_IN_CAMEL_CASE = FLAGS.filter(({ name, help }) => help && name !== 'ephemeral').map(
+  ({ option }) => option,
+);
+
 /** Gives a value to each option that the reference lists for a type. */
 function fillDocumented(type: string): Record<string, unknown> {
   const section = PAGE.split('\n### ').find((text) => text.startsWith(`${type}\n`)) ?? '';
   const names = [...section.matchAll(/`(\w+)\?/g)].map(([, name]) => name);
-  expect(names).toContain('hsms');
-  return Object.fromEntries(names.map((name) => [name, true]));
+  expect(names).toContain('seed');
+  return Object.fromEntries([...names, ...FLAGS_IN_CAMEL_CASE].map((name) => [name, true]));
 }
 
 const unknownOption = (name: string): unknown =>

@@ -52,6 +52,9 @@ function formatMember({ code, doc }) {
 const formatMemberName = ({ code }) => `\`${code[0].split(': ')[0]}\``;
 const isDocumented = ({ doc }) => doc.text !== '' || doc.tags.length > 0;
 
+/** Their members without a comment are the flags of configuration.md, in camel case. */
+const SETTINGS_TYPES = new Set(['KeyspanOptions', 'VitestOptions']);
+
 /** AWS's API reference and websocket.md have the fields of these types. */
 const isListedElsewhere = ({ name, groups }) =>
   /(?:Request|Metadata|Spec|Mechanism)$/.test(name) &&
@@ -77,7 +80,8 @@ function formatMembers(members, earlier) {
 }
 
 function formatEntry({ name, doc, code, groups }, earlier) {
-  const lists = groups.map((group) => formatMembers(group, earlier));
+  const isListed = (member) => isDocumented(member) || !SETTINGS_TYPES.has(name);
+  const lists = groups.map((group) => formatMembers(group.filter(isListed), earlier));
   return [
     `### ${name}`,
     code.length > 0 && ['```ts', ...code.map((line) => wrap(line, '  ')), '```'].join('\n'),

@@ -34,7 +34,7 @@ export function define(program: Command): void {
   const description = 'run a command, and report what KMS, IAM or CloudHSM would refuse';
   const command = addRunningCommand(program, 'check', description)
     .option('--fips', 'judge by the rules of FIPS mode, even if the setting fips is false')
-    .option('--no-fips', "leave out the rules of FIPS mode, although that mode is AWS's default")
+    .option('--no-fips', 'leave out the rules of FIPS mode, which is the stricter mode')
     .option('--require-waits', 'require waits, even if the setting requireWaits is false')
     .addOption(noRequireWaitsOption())
     .addOption(programOption('check only the calls of this program'))

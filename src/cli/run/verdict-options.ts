@@ -5,7 +5,7 @@ import { warnOnce } from '../../terminal/warn-once.js';
 export const expectErrorsOption = (): Option =>
   new Option(
     '--expect-errors',
-    'allow AWS requests that fail: all of them, for a missing wait, or for an unknown access key',
+    'pass even if every AWS request fails, or if one comes too early or has an unknown access key',
   );
 
 export const noRequireWaitsOption = (): Option =>

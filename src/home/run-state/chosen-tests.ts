@@ -1,4 +1,4 @@
-// The file in which a drill tells the kits which tests to run (docs/reference/kit-protocol.md).
+// The file in which a drill tells the kits which tests to run (kits/DESIGN.md).
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../../core/fallback.js';

@@ -76,7 +76,7 @@ export const INSTALLATION_SETTINGS = {
   fips: {
     type: types.boolean,
     flag: '--fips',
-    help: "create the cluster in FIPS mode, which is AWS's default",
+    help: 'create the cluster in FIPS mode, which is the stricter mode',
   },
   /** You cannot change the region of an existing cluster. */
   region: {

@@ -1,4 +1,4 @@
-// The conversation with a kit: one JSON object on each line (docs/reference/kit-protocol.md).
+// The conversation with a kit: one JSON object on each line (kits/DESIGN.md).
 import { createInterface } from 'node:readline';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';

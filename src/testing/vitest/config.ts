@@ -86,7 +86,8 @@ export function keyspan(options: VitestOptions = {}): VitestPlugin {
 function requireCurrentVitest(version: string): void {
   if (version.localeCompare(OLDEST_VITEST, 'en', { numeric: true }) >= 0) return;
   const message =
-    line`vitest ${version} is too old for Keyspan's plugin, which needs ${OLDEST_VITEST} or newer. ` +
+    line`vitest ${version} is too old for Keyspan's plugin, ` +
+    line`which needs ${OLDEST_VITEST} or newer. ` +
     'Run: npm install --save-dev vitest@latest';
   throw new KeyspanError('KeyspanConfig', message);
 }

@@ -1,5 +1,5 @@
 // The connection to `keyspan kit`, which finds or starts the installation
-// (docs/reference/kit-protocol.md).
+// (kits/DESIGN.md).
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';

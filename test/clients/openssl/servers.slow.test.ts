@@ -8,6 +8,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { connect, type SecureVersion } from 'node:tls';
@@ -34,6 +35,8 @@ import {
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const PAGE = 'docs/guides/cloudhsm-client.md';
+const readExample = (name: string): string =>
+  readFileSync(packageFile(`examples/tools/${name}`), 'utf8');
 
 let scene: OpenSslScene;
 
@@ -241,7 +244,7 @@ const forEachKind = (lines: string): string =>
 
 async function startNginx(firstLine: string, variables = {}, rsaKey = 'rsa.key'): Promise<number> {
   const port = await freePort();
-  const settings = nginxSettings(PAGE, port)
+  const settings = nginxSettings(readExample('nginx.conf'), port)
     .replace('ssl_engine cloudhsm;', firstLine)
     .replace(/ssl_certificate web.*\n.*/, forEachKind)
     .replace('rsa.key', rsaKey);
@@ -259,7 +262,7 @@ test('nginx serves TLS 1.2 and 1.3 through the provider', async () => {
 test('HAProxy does too, from a worker that cannot start programs', async () => {
   const port = await freePort();
   const confinement = process.getuid?.() === 0 ? `chroot ${temporaryDirectory()}\nuser nobody` : '';
-  const settings = blocks(PAGE, 'haproxy').join('').replace('8443', String(port));
+  const settings = readExample('haproxy.cfg').replace('8443', String(port));
   scene.write('haproxy.cfg', settings.replace('global', `global\n${confinement}`));
   await serve(['/usr/sbin/haproxy', '-W', '-q', '-f', 'haproxy.cfg'], port);
   await expect(shakeHandsInEveryWay(port)).resolves.toHaveLength(4);
@@ -272,8 +275,7 @@ test('Apache does too, through the engine', async () => {
   );
   const user = process.getuid?.() === 0 ? ['User www-data', 'Group www-data'] : [];
   const own = ['ServerName localhost', 'PidFile apache.pid', 'ErrorLog apache.log'];
-  const settings = blocks(PAGE, 'apache')
-    .join('')
+  const settings = readExample('apache.conf')
     .replace('8443', String(port))
     .replace(/SSLCertificateFile.*\n.*/, forEachKind);
   scene.write('apache.conf', [...modules, ...user, ...own, settings].join('\n'));
@@ -298,7 +300,7 @@ test("nginx logs a missing key, instead of taking it for a client's mistake", as
 
 test('a server that becomes a daemon releases the pipes of whoever started it', async () => {
   const port = await freePort();
-  scene.write('daemon.cfg', blocks(PAGE, 'haproxy').join('').replace('8443', String(port)));
+  scene.write('daemon.cfg', readExample('haproxy.cfg').replace('8443', String(port)));
   const args = ['-D', '-p', 'haproxy.pid', '-f', 'daemon.cfg'];
   const { error } = spawnSync('/usr/sbin/haproxy', args, {
     env: scene.env,

@@ -13,6 +13,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { DaemonFixture, eventually } from '../../support/daemon/daemon-fixture.js';
 import { freePort } from '../../support/free-port.js';
+import { blocks } from '../../support/manual/manual-examples.js';
 import { NGINX, nginxSettings } from '../../support/programs/nginx.js';
 import { RecipeFolder, blocksByHeading, loadRecipes } from '../../support/manual/recipes.js';
 
@@ -43,7 +44,7 @@ test('OpenSSL signs through the provider', () => {
 
 test('two nginx workers keep serving under load while each HSM is killed in turn', async () => {
   const port = await freePort();
-  folder.write('nginx.conf', nginxSettings(PAGE, port));
+  folder.write('nginx.conf', nginxSettings(blocks(PAGE, 'nginx')[0], port));
   folder.run(`export OPENSSL_CONF=$PWD/engine.cnf
     sed -i "s/=PIN/=$KEYSPAN_P11_PIN/" nginx.conf
     ${NGINX} -e nginx.log -p "$PWD" -c nginx.conf > /dev/null 2>&1`);

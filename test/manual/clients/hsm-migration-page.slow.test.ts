@@ -17,7 +17,7 @@ test('the migration and its rollback run as printed', { timeout: INSTALL_TIMEOUT
     AWS_EC2_METADATA_DISABLED: 'true',
   };
   const cleanUp = "trap 'keyspan down --delete --yes' EXIT";
-  await expectWalkthrough(['docs/guides/cloudhsm-api.md#migrating-to-hsm2mmedium'], (script) =>
+  await expectWalkthrough(['test/manual/walkthroughs/hsm1-migration.md'], (script) =>
     outputIn(folder, ['bash', '-euo', 'pipefail', '-c', `${cleanUp}\n${script}`], env),
   );
 });

@@ -7,7 +7,7 @@ import { KMS_ACTIONS } from '../../../src/protocol/aws/kms.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';
-import { blocksByHeading, RecipeFolder } from '../../support/manual/recipes.js';
+import { RecipeFolder } from '../../support/manual/recipes.js';
 import { expectWalkthrough } from '../../support/manual/walkthrough.js';
 import { anchorsIn } from '../../support/tidy.js';
 
@@ -17,8 +17,10 @@ const page = readFileSync(packageFile(PAGE), 'utf8');
 const sections = (page.match(/^## .*/gm) ?? [])
   .filter((heading) => !heading.includes('S3'))
   .map((heading) => `${PAGE}#${anchorsIn(heading)[0]}`);
+// these need the guide's key, which a later section deletes
+sections.splice(sections.indexOf(`${PAGE}#nitro-enclaves`), 0, 'test/manual/walkthroughs/kms.md');
 
-const [SIGN_TOKEN = ''] = blocksByHeading(PAGE, 'js').get('Sign a JSON Web Token') ?? [];
+const SIGN_TOKEN = readFileSync(packageFile('examples/tools/jwt.mjs'), 'utf8');
 
 describe('KMS from a shell', { tags: 'aws-cli' }, () => {
   let daemon: DaemonFixture;
@@ -41,7 +43,7 @@ describe('KMS from a shell', { tags: 'aws-cli' }, () => {
     expect(await callOperator(daemon.leader.home, 'LenienciesTake')).toMatchObject({ requests: 0 });
   });
 
-  test("jose verifies the page's JSON Web Token", () => {
+  test("jose verifies the example's JSON Web Token", () => {
     folder.write('token.mjs', SIGN_TOKEN);
     expect(run('node --no-warnings token.mjs')).toBe('bob\n');
   });
@@ -55,7 +57,7 @@ describe('KMS from a shell', { tags: 'aws-cli' }, () => {
   });
 });
 
-test("the page's conversion for ES256 handles short and long values of r and s", () => {
+test("the example's conversion for ES256 handles short and long values of r and s", () => {
   const [source] = /^function toRawSignature[^]*?^}/m.exec(SIGN_TOKEN) ?? [];
   const convert = runInNewContext(`(${source})`, { Buffer }) as (der: Buffer) => Buffer;
   // an integer in DER, and its 32 bytes

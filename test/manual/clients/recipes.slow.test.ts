@@ -226,7 +226,7 @@ describe.each(sample(['own', 'stock'], 1))('the recipes, with the %s module,', (
 
   test('for nginx serve TLS, including from new workers', async () => {
     const port = await freePort();
-    folder.write('nginx.conf', nginxSettings(PAGE, port));
+    folder.write('nginx.conf', nginxSettings(blocks(PAGE, 'nginx')[0], port));
     const ask = `curl -sS --max-time 20 --retry 5 --retry-connrefused --cacert site.pem $SITE`;
     const output = folder.run(`${ENGINE_VARIABLES}
       SITE=https://localhost:${port}

@@ -11,8 +11,11 @@ const DEBIAN_LIBRARY = '/usr/lib/softhsm/libsofthsm2.so';
 test('the examples of switch-from-softhsm.md work', async () => {
   using installed = new InstalledPackage();
   const project = installed.project();
-  await expectWalkthrough(['docs/guides/switch-from-softhsm.md'], (printed) => {
-    const script = printed.replaceAll(DEBIAN_LIBRARY, findModuleLibrary());
-    return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
-  });
+  await expectWalkthrough(
+    ['docs/guides/switch-from-softhsm.md', 'test/manual/walkthroughs/softhsm.md'],
+    (printed) => {
+      const script = printed.replaceAll(DEBIAN_LIBRARY, findModuleLibrary());
+      return outputIn(project, ['bash', '-euo', 'pipefail', '-c', script], installed.withoutNpm);
+    },
+  );
 }, 240_000);

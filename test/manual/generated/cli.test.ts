@@ -2,6 +2,7 @@ import type { Argument, Command, Option } from 'commander';
 import { expect, test } from 'vitest';
 import { describeLoss } from '../../../src/cli/help/losses.js';
 import { loadProgram } from '../../../src/cli/program.js';
+import { FLAGS } from '../../../src/settings/flags.js';
 import {
   capitalize,
   expectCurrentPage,
@@ -113,10 +114,17 @@ const SHARED_INPUTS = findSharedInputs();
 const START_LINK = '[start options](#start-options)';
 const SHARED_LINK = '[Shared](#shared-options)';
 
+/** configuration.md explains these. */
+const isSetting = ({ name }: Input): boolean =>
+  FLAGS.some(({ flag, flagOnly }) => !flagOnly && name === quote(flag.split(' ')[0]));
+
+const SETTING_NAMES = START_OPTIONS.filter(isSetting).map(({ name }) => name);
+const SETTINGS = { name: '', text: `[Settings](configuration.md): ${SETTING_NAMES.join(', ')}.` };
+
 const LISTS: Readonly<Record<string, readonly Input[]>> = {
   'global options': program.options.filter(({ long }) => long !== '--version').map(describeOption),
   'shared options': SHARED_INPUTS,
-  'start options': START_OPTIONS,
+  'start options': [SETTINGS, ...START_OPTIONS.filter((input) => !isSetting(input))],
 };
 
 /** An entry explains only what the lists at the top of the page do not. */
@@ -185,12 +193,12 @@ test("the page gives the meaning of every option, in or through its command's en
     const start = entry.includes(START_LINK) ? readSection('Start options') : '';
     const text = toPlainText([introduction, entry, start, ...shared].join('\n'));
     return command.options
-      .filter(({ hidden }) => !hidden)
+      .filter(({ hidden, long }) => !hidden && !(start && SETTING_NAMES.includes(quote(long))))
       .map(({ flags, description }) => ({
         name: `${formatPath(command)} ${flags}`,
         isExplained: description !== '' && text.includes(toPlainText(`${flags}: ${description}`)),
       }));
   });
-  expect(options.length).toBeGreaterThan(500);
+  expect(options.length).toBeGreaterThan(300);
   expect(options.filter(({ isExplained }) => !isExplained).map(({ name }) => name)).toEqual([]);
 });

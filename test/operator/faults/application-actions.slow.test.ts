@@ -49,7 +49,7 @@ test("the manual's faults fire as it describes", async () => {
   const pages = ['docs/guides/drill-your-program.md#injecting-a-fault', reference];
   await expectWalkthrough(pages, (script) => output('bash', '-eu', '-c', script));
 
-  const [source = ''] = blocks(reference, 'js');
+  const [source = ''] = blocks('test/manual/walkthroughs/add-fault.md', 'js');
   const printed = await output(process.execPath, '--input-type=module', '--eval', source);
   const [, dead, other] = /(hsm-\w+) died, (hsm-\w+) took over/.exec(printed) ?? [];
   expect(other).toBeDefined();

@@ -1,5 +1,4 @@
 import { userInfo } from 'node:os';
-import { blocks } from '../manual/manual-examples.js';
 
 export const NGINX = '/usr/sbin/nginx';
 
@@ -12,8 +11,7 @@ const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
  * The nginx configuration from a documentation page, adapted to the current user and the given
  * port.
  */
-export function nginxSettings(page: string, port: number): string {
-  const [settings = ''] = blocks(page, 'nginx');
+export function nginxSettings(settings: string, port: number): string {
   const own = settings
     .replace('www-data', userInfo().username)
     .replace('8443', String(port))

@@ -52,9 +52,12 @@ test(
     const cwd = temporaryDirectory();
     symlinkSync(packageFile('node_modules'), join(cwd, 'node_modules'));
     const env = { ...process.env, ...withoutNpm() };
-    await expectTutorial(['docs/tutorials/survive-hsm-failures.md'], async (script) => {
-      return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
-    });
+    await expectTutorial(
+      ['docs/tutorials/survive-hsm-failures.md', 'test/manual/walkthroughs/lost-tokens.md'],
+      async (script) => {
+        return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
+      },
+    );
     expect(readFileSync(join(cwd, 'drill.xml'), 'utf8')).toContain('tests="8" failures="0"');
   },
   SLOW_MS,

@@ -7,7 +7,7 @@ import { SecretKey } from '../../../../src/aws/s3/encryption/secret-key.js';
 import { MissingData, ObjectFiles } from '../../../../src/aws/s3/files/object-files.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
-test('a file can be decrypted with nothing but docs/reference/formats.md', async () => {
+test('a file can be decrypted with nothing but src/aws/s3/DESIGN.md', async () => {
   const [name, dataKey, data] = ['0f'.repeat(16), randomBytes(32), randomBytes(65_536 + 5)];
   const directory = temporaryDirectory();
   const files = new ObjectFiles({ directory, isBusy: () => false, requestSweep: () => undefined });
