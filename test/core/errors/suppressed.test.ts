@@ -32,15 +32,17 @@ function refuseAwsRequest(error: unknown): unknown {
   return new AuditedService({ ...steps, ...more }, { events, log }).refused({ call: {} }, error);
 }
 
-async function refuseOperator(error: unknown): Promise<unknown> {
+async function refuseOperator(thrown: unknown): Promise<unknown> {
   const { promise, resolve } = Promise.withResolvers();
   const req = Object.assign(Readable.from([Buffer.from('{}')]), { method: 'POST', headers: {} });
-  await serveAction({ req, writeHead: ignore, end: resolve }, () => Promise.reject(error), { log });
+  await serveAction({ req, writeHead: ignore, end: resolve }, () => Promise.reject(thrown), {
+    log,
+  });
   return await promise;
 }
 
-const refuseFile = (error: unknown): Promise<unknown> =>
-  Promise.try(() => withFile('a', 'written', () => throwWithCleanUps(error, 0))).catch(String);
+const refuseFile = (thrown: unknown): Promise<unknown> =>
+  Promise.try(() => withFile('a', 'written', () => throwWithCleanUps(thrown, 0))).catch(String);
 
 test.each<[string, (error: unknown) => unknown]>([
   ["AWS's APIs", (error) => refuseAwsRequest(error).code],

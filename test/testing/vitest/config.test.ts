@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { version } from 'vitest/node';
 import { keyspan } from '../../../src/testing/vitest/config.js';
 
 const OWN = { globalSetup: ['own-global.js'], setupFiles: ['own.js'] };
@@ -17,7 +18,7 @@ test.each([
   const config = { ...OWN, browser: { enabled: false } };
   plugin.config({ test: config });
   config.browser.enabled = enabled;
-  plugin.configureVitest({ project: { config } });
+  plugin.configureVitest({ project: { config }, vitest: { version } });
   expect([config.globalSetup.length, config.setupFiles.length]).toEqual([count, count]);
   expect([config.globalSetup.at(-1), config.setupFiles.at(-1)]).toEqual(Object.values(OWN).flat());
 });
