@@ -69,22 +69,7 @@ events until it is accepted again. The process emits the warning \`KeyspanSubscr
 A method of \`client.kms\` accepts a whole response if it uses a part of it, as in
 \`decrypt(dataKey)\`, \`revokeGrant(grant)\` or \`verify({ ...signed, Message })\`. That includes a
 key's metadata, an entry of a list, and a response of AWS's SDK. The method drops the fields that it
-does not take, but refuses one that it knows under another name:
-
-| the response's field | is refused by | which takes |
-|---|---|---|
-| \`KeyId\` | \`reEncrypt\` | \`SourceKeyId\` |
-| \`KeyId\` | \`createAlias\`, \`updateAlias\` | \`TargetKeyId\` |
-| \`TargetKeyId\` | the methods that take a key | \`KeyId\` |
-| \`EncryptionAlgorithm\` | \`reEncrypt\` | \`SourceEncryptionAlgorithm\` |
-| \`DestinationEncryptionAlgorithm\` | \`decrypt\`, \`encrypt\` | \`EncryptionAlgorithm\` |
-| a grant's \`Constraints\` | the methods that take a context | \`EncryptionContext\` |
-| \`CustomKeyStoreName\` | \`updateCustomKeyStore\` | \`NewCustomKeyStoreName\` |
-| \`PendingDeletionWindowInDays\` | \`scheduleKeyDeletion\` | \`PendingWindowInDays\` |
-| \`NextMarker\` | the methods that list | \`Marker\` |
-
-Rename the field, or give the parameter the same value. The algorithm \`SYMMETRIC_DEFAULT\` needs
-neither.
+does not take, but refuses one that it knows under another name, and says which.
 
 ## When readiness changes
 

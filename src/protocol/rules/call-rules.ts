@@ -10,7 +10,7 @@ const IV = {
   reason: 'CloudHSM generates the 12-byte IV itself',
   advice:
     'Pass a buffer of 12 zero bytes as the IV. CloudHSM writes its own IV into the buffer, so ' +
-    'store that IV with the ciphertext.',
+    "store that IV with the ciphertext. Java's SunPKCS11 loses it, so use AWS's JCE provider.",
   adviceNeeds: ['cloudhsm-feature'],
   source: 'guide',
 } as const;
