@@ -155,7 +155,7 @@ describe('the Python kit', () => {
 
   test("takes every option's path from the folder in which pytest starts", async () => {
     const paths = FLAGS.filter(({ type }) => type.kind === 'path').map(({ long }) => `--${long}`);
-    const help = await outputIn(folder, [bin('keyspan'), 'kit', '--help'], { PATH });
+    const help = await outputIn(folder, [bin('keyspan'), 'kit', '--help', '--all'], { PATH });
     const options = paths.filter((option) => help.includes(`  ${option} <`));
     const program = `import pathlib, sys; from keyspan.plugin import _split_options
 print(*_split_options(sys.argv[1], [pathlib.Path('/start')]))`;
