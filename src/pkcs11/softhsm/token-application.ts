@@ -115,7 +115,6 @@ export class TokenApplication {
     for (const client of this.#clients.values()) this.#drop(client);
   }
 
-  /** A SoftHSM2 without ML-DSA gives its own error. */
   #findSession(handle: number): TokenSession {
     const session = this.sessions.get(handle);
     if (session?.client.isOver) this.#drop(session.client);

@@ -1,5 +1,4 @@
-// The connection to `keyspan kit`, which finds or starts the installation
-// (kits/DESIGN.md).
+// The connection to `keyspan kit`, which finds or starts the installation (kits/DESIGN.md).
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';

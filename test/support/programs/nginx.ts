@@ -7,10 +7,7 @@ const FOLDERS = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
   (what) => `${what}_temp_path temporary;`,
 );
 
-/**
- * The nginx configuration from a documentation page, adapted to the current user and the given
- * port.
- */
+/** Adapts an nginx configuration from the manual to the current user and the given port. */
 export function nginxSettings(settings: string, port: number): string {
   const own = settings
     .replace('www-data', userInfo().username)
