@@ -235,8 +235,10 @@ describe('the package, installed into an empty folder', () => {
       expect(down, down.stderr).toMatchObject({ code: 0 });
       expect(existsSync(home) ? readdirSync(home) : []).toEqual([]);
       // the next start will find cached compiled code
-      const cache = join(project, 'node_modules/keyspan/dist/cache');
-      expect(readdirSync(cache, { recursive: true }).length).toBeGreaterThan(10);
+      const cached = readdirSync(join(project, 'node_modules/keyspan/dist/cache')).join('\n');
+      for (const part of ['cli-keyspan-program', 'daemon-program-daemon', 'hsm-program-main']) {
+        expect(cached).toContain(`${part}.cjs`);
+      }
     },
   );
 
