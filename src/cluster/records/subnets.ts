@@ -80,7 +80,9 @@ export class Subnets {
     const findVpc = (among: readonly string[]): string | undefined =>
       among.flatMap((id) => known.get(id) ?? [])[0]?.vpcId;
     const builtIn = placeBuiltIn(place, findVpc([...BUILT_IN_SUBNETS, ...ids]) ?? newVpcId());
-    const placed = new Map([...builtIn, ...known]);
+    // a home of 0.17.0 or earlier may have given the zone of one built-in subnet to another
+    const storedZones = new Set(BUILT_IN_SUBNETS.map((id) => known.get(id)?.az));
+    const placed = new Map([...builtIn.filter(([, { az }]) => !storedZones.has(az)), ...known]);
     const named = ids.flatMap((id) => placed.get(id) ?? []);
     requireCompatible(named);
     const zones = new Set(named.map(({ az }) => az));

@@ -54,6 +54,25 @@ describe('subnets', () => {
     },
   );
 
+  test.each([
+    ['b', 'a', 'ab', 'ba'],
+    ['c', 'a', 'ac', 'ba'],
+    ['a', 'b', 'ab', 'ba'],
+    ['c', 'b', 'abc', 'acb'],
+  ])('that are built in still work if a home has %s in zone %s', async (own, zone, used, zones) => {
+    const toId = (letter: string): string => `subnet-0000000000000000${letter}`;
+    const store = new MemoryStore();
+    const stored = { id: toId(own), vpcId: 'vpc-1', az: `us-west-2${zone}`, prefix: null };
+    const key = KEYSPACE.subnet(HERE.account, HERE.region, stored.id);
+    await store.commit({
+      compares: [],
+      writes: [{ op: 'put', key, value: encodeValue(1, stored) }],
+    });
+    const made = await subnetsOn(store).of(HERE, used.split('').map(toId));
+    expect(made.map(({ az }) => az.at(-1)).join('')).toBe(zones);
+    expect(new Set(made.map(({ vpcId }) => vpcId))).toEqual(new Set(['vpc-1']));
+  });
+
   test('are found beyond the first page of the store', async () => {
     const store = new MemoryStore();
     const [made] = await subnetsOn(store).of(HERE, [A]);
