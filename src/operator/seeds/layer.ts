@@ -47,7 +47,9 @@ function locateKeys(keys: readonly SeededKey[], { served, own, config }: SeedTar
     const earlier = places.get(id);
     places.set(id, place);
     if (earlier === undefined) return key;
-    const message = `This is the same key as ${earlier}. Merge the two entries.`;
+    const message =
+      `This is the same key as ${earlier}. Merge the two entries. ` +
+      'To move an alias from one key to another, give each an `id`.';
     throw withPlace(new KeyspanError('KeyspanConfig', message), place);
   });
 }

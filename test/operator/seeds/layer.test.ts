@@ -64,6 +64,20 @@ test('two entries for one key are refused', async () => {
   await expect(home.apply(layer, 'layer')).rejects.toThrow('the same key as keys[0]');
 });
 
+test('a layer that moves an alias to a new key is told to give ids, and then works', async () => {
+  await using home = await SeededHome.open({ keys: [{ ...ORDERS, id: KeyId }] });
+  const [old, next] = [{ aliases: ['legacy'] }, { aliases: ['next', 'orders'] }];
+  await expect(home.apply({ keys: [old, next] }, 'layer')).rejects.toThrow('give each an `id`');
+  const nextId = KeyId.replace(/1$/, '2');
+  const keys = [
+    { ...old, id: KeyId },
+    { ...next, id: nextId },
+  ];
+  await home.apply({ keys }, 'layer');
+  const { KeyMetadata } = await home.kms.call('DescribeKey', { KeyId: 'alias/orders' });
+  expect(KeyMetadata.KeyId).toBe(nextId);
+});
+
 test('a layer says when a user leaves a group that has policies', async () => {
   const groups = [{ name: 'limited', policies: { own: policy('kms:Sign') } }];
   await using home = await SeededHome.open(
