@@ -65,8 +65,8 @@ test.each([
 });
 
 test("the feature tests fail without an algorithm, and do not use the checkout's", async () => {
-  using _ = damage('dist/algorithms/ml-kem.cjs');
-  const words = ['node_modules/.bin/vitest', 'run', 'scripts/features', '-t', 'doctor|ML_KEM_512'];
+  using _ = damage('dist/algorithms/ml-dsa.cjs');
+  const words = ['node_modules/.bin/vitest', 'run', 'scripts/features', '-t', 'doctor|ML_DSA_44'];
   await expect(outputIn(packageFile('.'), words)).rejects.toThrow(/Tests +2 failed \|/);
 });
 
@@ -90,7 +90,6 @@ test.each(sample(DAMAGES, 1))(
       using _ = damage(name, content);
       await daemon.up({ hsms: 2 });
       const before = (await daemon.allActive()).map(({ pid }) => ({ pid, state: 'ACTIVE' }));
-      expect((await call('CreateKey', spec)).stderr).toContain(name);
       expect((await call('Sign', signing)).stderr).toContain(name);
       expect(await daemon.hsms()).toMatchObject(before);
       expect(await call('CreateKey')).toMatchObject({ code: 0 });

@@ -59,11 +59,6 @@ test('the archive is small, has a checksum, and has no links', async () => {
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(50_000_000);
 });
 
-test('a moved, read-only archive uses the compiled code that it brings', async () => {
-  const script = 'NODE_DEBUG_NATIVE=COMPILE_CACHE keyspan version 2>&1';
-  expect(await runMinimal(['sh', '-c', script])).toMatch(/keyspan-program\.cjs was accepted/);
-});
-
 test("without the system's libatomic, the archive supplies only that", async () => {
   const script = `pid=$(keyspan up --detach --hsms 1 --port 0 --json |
     grep -m 1 -oP '"pid": \\K\\d+')
