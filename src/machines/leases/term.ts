@@ -3,6 +3,7 @@ import { hasPassed } from '../../core/deadline.js';
 import { isKeyspanError, KeyspanError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { requireHomeNotLost } from '../../core/files/home-guard.js';
+import { checkPart } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import type { Range, Store, StoreSession } from '../../store/store.js';
 import { encodeValue } from '../../store/value.js';
@@ -103,6 +104,7 @@ export class Term {
     if (!this.isValid) throw new KeyspanError('StoreFenced');
     const isChange = part.writes.length > 0;
     if (isChange) requireHomeNotLost();
+    checkPart(part);
     // etcd has room for one write beyond the store's limit
     const noted = isChange
       ? { ...part, writes: [...part.writes, NOTE_COMMIT], isBulk: true }

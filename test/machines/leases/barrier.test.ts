@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { deadlineIn, pause } from '../../../src/core/deadline.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { Barrier } from '../../../src/machines/leases/barrier.js';
 import { Term } from '../../../src/machines/leases/term.js';
 import { MACHINE, MACHINE_ID, PRESENCE } from '../../../src/machines/records/records.js';
@@ -47,6 +48,20 @@ const isPending = async (work: Promise<unknown>): Promise<boolean> =>
   await Promise.race([work.then(() => false), pause(50).then(() => true)]);
 
 describe('a term', () => {
+  test.each([
+    ['writes', LIMITS.store_commit_writes_max, 1],
+    ['bytes', Math.floor(LIMITS.store_commit_max_bytes / 65_000), 64_000],
+  ])("keeps the store's limit on a commit's %s", async (_limit, count, bytes) => {
+    const { term } = await open();
+    const commit = (length: number) => {
+      const put = { op: 'put', value: Buffer.alloc(bytes) } as const;
+      const writes = Array.from({ length }, (_, at) => ({ ...put, key: `k${at}` }));
+      return term.store.commit({ compares: [], writes });
+    };
+    await commit(count);
+    await expect(commit(count + 1)).rejects.toMatchObject({ code: 'StoreTooLarge' });
+  });
+
   test('commits nothing once another leader is elected, even if its lease looks valid', async () => {
     const { store, term, elect } = await open();
     await elect('other');
