@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { PARTITIONS } from '../../src/core/aws-partitions.js';
 import { callOperator } from '../../src/installation/operator-client.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';
+import { needsOneMachine } from '../support/machines/follower.js';
 import { refused } from '../support/refusal.js';
 
 /** A client that retried a refused request would outlast the test. */
@@ -45,6 +46,7 @@ test('a key whose list of shares is full takes another user only after one has l
 });
 
 test('a cluster with 1,024 users takes another only after one was deleted', async () => {
+  needsOneMachine('creating so many users takes minutes');
   await using full = await DaemonFixture.start({ hsms: 1 });
   await using client = await full.client(PATIENT);
   const login = (await callOperator(full.home, 'Credentials')).admin ?? expect.unreachable();

@@ -26,7 +26,7 @@ test("a home's module reaches only its installation, whatever the variables say"
   await Promise.all(
     daemons.map((daemon, index) => {
       const tokens = [{ label: `token-${index}`, pin: '1234' }];
-      return daemon.up({ hsms: 1, seed: daemon.writeSeed({ tokens }) });
+      return daemon.up({ hsms: 1, pkcs11Profile: 'softhsm', seed: daemon.writeSeed({ tokens }) });
     }),
   );
   const paths = await Promise.all(daemons.map(({ home }) => provideHomeModule(home)));

@@ -7,6 +7,7 @@ import { HSM_SESSION_ACTIONS } from '../../src/protocol/hsm/session.js';
 import { CloudHsmAccount } from '../support/aws/cloudhsm-account.js';
 import { minimalParams } from '../support/aws/minimal-params.js';
 import type { RawSocket } from '../support/daemon/raw-socket.js';
+import { needsOneMachine } from '../support/machines/follower.js';
 
 const OWN = 'arn:aws:iam::123456789012';
 const OTHER = 'arn:aws:iam::999999999999';
@@ -102,6 +103,7 @@ async function attempt(kind: Kind, action: string, params: object): Promise<stri
 }
 
 test.each(TABLE)('%s', async (action, params, outcomes) => {
+  if (action.includes('Fault')) needsOneMachine('the daemons start without --faults');
   const found = [];
   for (const kind of sockets.keys()) found.push(await attempt(kind, action, params));
   expect(found).toEqual(outcomes);

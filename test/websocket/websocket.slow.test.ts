@@ -329,18 +329,14 @@ describe('a connection', () => {
     const count = LIMITS.connection_inflight_max + 100;
     // stopped HSM processes keep their requests in flight
     for (const { pid } of hsms) signal(pid, 'SIGSTOP');
-    const answers: Message[] = [];
-    const all = Array.from({ length: count }, async (_, id) => {
+    for (let id = 0; id < count; id += 1) {
       socket.send({ id, action: 'GenerateRandom', params: { NumberOfBytes: 16 } });
-      answers.push(await socket.until((message) => message.id === id));
-    });
-    await eventually(
-      async () => (socket.received.length >= 100 ? true : undefined),
-      'the refusals',
-    );
+    }
+    await eventually(async () => socket.received.length >= 100 || undefined, 'the refusals');
     for (const { pid } of hsms) signal(pid, 'SIGCONT');
-    await Promise.all(all);
-    const refused = answers.filter(({ error }) => error);
+    await eventually(async () => socket.received.length >= count || undefined, 'all answers');
+    expect(new Set(socket.received.map(({ id }) => id)).size).toBe(count);
+    const refused = socket.received.filter(({ error }) => error);
     // a request may complete before the HSMs have stopped, and so free a place
     const early = socket.received.slice(0, socket.received.indexOf(refused[0]));
     const completed = early.filter(({ result }) => result).length;

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { allow, S3Scene, USERS } from '../../support/aws/s3-scene.js';
 import { keyspan } from '../../support/daemon/command.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 
 test('a seed of 0.3.0 with a policy that AWS would refuse still opens, with a finding', async () => {
+  needsOneMachine("the finding is in the leader's record");
   const Statement = allow('s3:GetObjects', {
     Principal: { AWS: USERS.nobody },
     Resource: 'arn:aws:s3:::letters/*',

@@ -5,6 +5,7 @@ import { CKA, CKM, CKR } from '../../../src/core/pkcs11.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_FAULTS } from '../../support/machines/follower.js';
 import { P11Client } from '../../support/pkcs11/p11-client.js';
 import { refusal } from '../../support/pkcs11/p11-connection.js';
 import { template } from '../../support/pkcs11/p11-fixture.js';
@@ -158,6 +159,7 @@ test('a migration limits writes, and its rollback loses the later changes', asyn
     ).rejects.toThrow('cannot be replicated');
   });
 
+  needsOneMachine(NO_FAULTS);
   await step('the next daemon finishes a rollback that was interrupted', async () => {
     await changeType(HSM2).then(skipHalfHour).then(skipHalfHour);
     await callOperator(home(), 'KeyDelete', { session, key: deleted });

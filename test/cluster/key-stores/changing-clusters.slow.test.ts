@@ -9,6 +9,7 @@ import { readAll } from '../../../src/store/scan.js';
 import { SqliteStore } from '../../../src/store/sqlite/sqlite.js';
 import type { Store } from '../../../src/store/store.js';
 import { RealInstallation } from '../../support/histories/real-installation.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../support/machines/follower.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 
 /** A key store with one key, and a backup of its cluster. */
@@ -81,6 +82,7 @@ test(
 );
 
 test("a snapshot's keys follow their key store to another cluster", MANY_STEPS, async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   const { real, original, key, restoreBackup, moveTo } = await start();
   const keys = [key, await real.createKey('ours')];
   await real.run('snapshot take without-copy');

@@ -5,9 +5,8 @@ import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';
 import { PIN, SO_PIN } from '../../support/pkcs11/softhsm-fixture.js';
 
 test('the last HSM that can serve a token is not deleted, and the API says why', async () => {
-  await using account = await CloudHsmAccount.open();
+  await using account = CloudHsmAccount.prepare();
   const { home } = account.daemon;
-  await account.daemon.down();
   writeFileSync(home.config, 'pkcs11Profile: softhsm\n');
   await account.up({ cluster: true, hsms: 2 });
   const [{ ClusterId, Hsms: [first, last] = [] } = {}] = await account.clusters();

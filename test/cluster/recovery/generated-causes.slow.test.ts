@@ -16,6 +16,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
 import { openScene } from '../../support/daemon/recovery-scene.js';
 import { fuzzSeed } from '../../support/faults/mutation.js';
+import { needsOneMachine, NO_RECOVERING_START } from '../../support/machines/follower.js';
 import { sampleSize } from '../../support/sample.js';
 import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -153,6 +154,7 @@ async function followMessages({ home, run, exported }, { env, obstacles }): Prom
 }
 
 test('whatever stops a start, following the messages loses no key', MANY_STEPS, async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const scene = await prepareHome();
   const { home, keys, run } = scene;
   const down = () => keyspan(['down'], { home: home.root });

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { deleteBackup, deleteHsm, openScene } from '../../support/daemon/recovery-scene.js';
 import { inShell } from '../../support/daemon/shell.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 
 test('tokens that have lost their PINs or an object', MANY_STEPS, async () => {
@@ -60,6 +61,7 @@ test('tokens that have lost their PINs or an object', MANY_STEPS, async () => {
 });
 
 test('a key store that has lost keys, and then its cluster', MANY_STEPS, async () => {
+  needsOneMachine("the leader's HSM keeps the keys that the test removes");
   const scene = await openScene();
   const { run, text } = scene;
   const said = async (line: string): Promise<string> => (await run(line)).said;
@@ -105,6 +107,7 @@ test('a key store that has lost keys, and then its cluster', MANY_STEPS, async (
 });
 
 test('a lost key of a key store is scheduled for deletion', MANY_STEPS, async () => {
+  needsOneMachine("the leader's HSM keeps the keys that the test removes");
   const scene = await openScene();
   const { run, text } = scene;
   await text('key-store create letters');

@@ -5,10 +5,12 @@ import { expect, test } from 'vitest';
 import { fingerprintTokens } from '../../../src/core/files/token-folders.js';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js';
+import { needsOneMachine, NO_RECOVERING_START } from '../../support/machines/follower.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('a token that was set aside gives back its live keys', MANY_STEPS, async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const scene = await openScene();
   const { home, run, text, createKey } = scene;
   const { username, password } = (await callOperator(home, 'Credentials')).cryptoUser;
@@ -81,6 +83,7 @@ test('a token that was set aside gives back its live keys', MANY_STEPS, async ()
 });
 
 test('a second cluster without tokens is recovered while the daemon runs', MANY_STEPS, async () => {
+  needsOneMachine('the test removes tokens from one home, but the leader has some');
   const scene = await openScene();
   const { home, run, text, kms } = scene;
   await text('key-store create letters');
@@ -154,6 +157,7 @@ test('a lost version of a key can be given up alone', MANY_STEPS, async () => {
 });
 
 test('a cluster without backups is recovered from the one that it was created from', async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const { daemon, home, text, run, up } = await openScene();
   const source = await text('backup create');
   const clone = await text(`cluster create --hsms 1 --from-backup ${source}`);

@@ -11,6 +11,11 @@ import { deleteBackup, openScene } from '../../support/daemon/recovery-scene.js'
 import { unpackHome } from '../../support/daemon/released-home.js';
 import { inShell } from '../../support/daemon/shell.js';
 import { fakeDate } from '../../support/faketime.js';
+import {
+  needsOneMachine,
+  NO_FAULTS,
+  NO_RECOVERING_START,
+} from '../../support/machines/follower.js';
 import { sample } from '../../support/sample.js';
 import { MANY_STEPS, step } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -159,6 +164,7 @@ test('tokens return with their objects, and changed ones on request', MANY_STEPS
 });
 
 test('every token is gone', MANY_STEPS, async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const scene = await openScene({ hsms: 2 });
   const { text, home, daemon } = scene;
   const credentials = await callOperator(home, 'Credentials');
@@ -220,6 +226,7 @@ test('every token is gone', MANY_STEPS, async () => {
 });
 
 test('an old copy of the store stops a recovery until it is adopted', MANY_STEPS, async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const scene = await openScene();
   const restoreTokens = await scene.save('hsms');
   const works = await scene.createKey('saved');
@@ -255,6 +262,7 @@ test('an old copy of the store stops a recovery until it is adopted', MANY_STEPS
 test.each(sample(['catch-up.examined', 'catch-up.copied'], 1))(
   'recover-lost can be repeated after the daemon has died at %s',
   async (operation) => {
+    needsOneMachine(NO_FAULTS);
     const scene = await openScene({ hsms: 2 });
     const goBack = await scene.save('hsms');
     const works = await scene.createKey('saved');
@@ -274,6 +282,7 @@ test.each(sample(['catch-up.examined', 'catch-up.copied'], 1))(
 );
 
 test('up --recover can be killed at each stage, and repeated', MANY_STEPS, async () => {
+  needsOneMachine(NO_RECOVERING_START);
   const scene = await openScene();
   const { home, daemon } = scene;
   const works = await scene.createKey('saved');
@@ -305,6 +314,7 @@ test.each(sample(['home-0.2.0', 'home-0.9.0'], 1))(
   'the backup in %s restores its keys',
   MANY_STEPS,
   async (folder) => {
+    needsOneMachine(NO_RECOVERING_START);
     await using old = unpackHome(join(import.meta.dirname, '../../vectors', folder, 'home.tar.gz'));
     const released = readdirSync(old.home.backups);
     rmSync(old.home.hsms, { recursive: true });

@@ -19,7 +19,7 @@ test('the daemon loads the library for the first CSR, and not to start', async (
   await account.up(options);
   const chunks = findLibraryChunks();
   const isLoaded = (): boolean => {
-    const log = readFileSync(account.daemon.home.daemonLog, 'utf8');
+    const log = account.daemon.log();
     return chunks.some((name) => log.includes(name));
   };
 

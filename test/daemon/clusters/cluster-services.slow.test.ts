@@ -7,6 +7,7 @@ import {
 } from '../../../src/cluster/records/cluster-records.js';
 import { openStore } from '../../../src/store/open.js';
 import { CloudHsmAccount, REGION } from '../../support/aws/cloudhsm-account.js';
+import { needsOneMachine } from '../../support/machines/follower.js';
 
 let account: CloudHsmAccount;
 beforeEach(async () => {
@@ -42,6 +43,7 @@ test('KMS says that the default cluster is missing, with an error that is not re
 });
 
 test('a default cluster that is added later gets addresses of its own, and gives way in a conflict', async () => {
+  needsOneMachine('the test edits the SQLite store');
   const { ClusterId } = await account.create();
   await account.createHsm(ClusterId);
   await account.claimable(ClusterId);

@@ -20,7 +20,7 @@ test("an Ed25519 key's CKA_EC_PARAMS survive a copy to a new HSM, and a restart"
   await callOperator(daemon.home, 'HsmAdd', {}, 60_000);
   await callOperator(daemon.home, 'HsmRemove', { id }, 60_000);
   await daemon.down();
-  await daemon.launch({});
+  await daemon.up();
   const { client, session } = await open();
   expect(await client.find(session, withOid)).toHaveLength(2);
 });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { callOperator } from '../../../../src/installation/operator-client.js';
 import { keyspan } from '../../../support/daemon/command.js';
 import { DaemonFixture } from '../../../support/daemon/daemon-fixture.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../../support/machines/follower.js';
 import { step } from '../../../support/step.js';
 
 test('a rotation in progress survives a restart, and follows snapshots', async () => {
@@ -39,6 +40,7 @@ test('a rotation in progress survives a restart, and follows snapshots', async (
     expect((await kms.listKeyRotations(other)).Rotations).toHaveLength(1);
   });
 
+  needsOneMachine(NO_SNAPSHOTS);
   await step('a snapshot from before it undoes it', async () => {
     const { id } = await callOperator(daemon.home, 'SnapshotTake', {});
     await kms.rotateKeyOnDemand({ KeyId });

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { callOperator } from '../../../../src/installation/operator-client.js';
 import { S3Scene, textOf, uploadParts } from '../../../support/aws/s3-scene.js';
 import { keyspan } from '../../../support/daemon/command.js';
+import { needsOneMachine, NO_SNAPSHOTS } from '../../../support/machines/follower.js';
 import { MANY_STEPS } from '../../../support/step.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
@@ -20,6 +21,7 @@ async function run({ daemon }: S3Scene, ...words: string[]): Promise<string> {
 }
 
 test('newer objects outlive an old database until they are discarded', MANY_STEPS, async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   await using scene = await S3Scene.open({}, SEED);
   const { store } = scene.daemon.home;
   const other = `${temporaryDirectory()}/store`;
@@ -56,6 +58,7 @@ test('newer objects outlive an old database until they are discarded', MANY_STEP
 });
 
 test('a copy with the same directory deletes only its own files', MANY_STEPS, async () => {
+  needsOneMachine('s3Directory is refused with etcd');
   const directory = temporaryDirectory();
   await using original = new S3Scene();
   await using copy = new S3Scene();
@@ -85,6 +88,7 @@ test('a copy with the same directory deletes only its own files', MANY_STEPS, as
 });
 
 test('the files that a snapshot has kept go after a kill, unless it was restored', async () => {
+  needsOneMachine(NO_SNAPSHOTS);
   await using scene = await S3Scene.open({}, SEED);
   const { home } = scene.daemon;
   for (const key of ['revived', 'deleted']) await put(scene, key);
