@@ -63,10 +63,10 @@ test("without the system's libatomic, the archive supplies only that", async () 
   const script = `pid=$(keyspan up --detach --hsms 1 --port 0 --json |
     grep -m 1 -oP '"pid": \\K\\d+')
     cat /proc/$pid/maps; keyspan down`;
-  const atomic = process.report
-    .getReport()
-    .sharedObjects.find((path) => path.includes('libatomic'));
-  const hide = ['--ro-bind', '/dev/null', realpathSync(atomic)];
+  // a second compiler may have brought another copy
+  const known = execFileSync('/sbin/ldconfig', ['-p'], { encoding: 'utf8' });
+  const copies = known.match(/\/\S+\/libatomic\.so\.1$/gm);
+  const hide = copies.flatMap((path) => ['--ro-bind', '/dev/null', realpathSync(path)]);
   const folder = temporaryDirectory();
   const sandbox = ['bwrap', '--dev-bind', '/', '/', ...hide, 'sh', '-ec', script];
   const env = { PATH: `${root}/bin:${process.env['PATH']}`, KEYSPAN_HOME: join(folder, 'home') };
