@@ -1,9 +1,8 @@
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
-import { replaceAtomically } from '../files/atomic-file.js';
 import { packageFile } from '../package-file.js';
 
 /**
@@ -37,8 +36,8 @@ function readCache(path: string, source: Buffer): Buffer | undefined {
 function writeCache(path: string, source: Buffer, data: Buffer): void {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    const content = Buffer.concat([checksum(source, data), data]);
-    replaceAtomically(path, content, { hasOtherWriters: true });
+    // the checksum reveals a file that is half written, or mixed from two writers
+    writeFileSync(path, Buffer.concat([checksum(source, data), data]));
   } catch {
     // the package belongs to another user or the disk is full, so the next start compiles again
   }
