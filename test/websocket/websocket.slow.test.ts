@@ -7,6 +7,7 @@ import { LIMITS } from '../../src/core/limits.js';
 import type { StatusDocument } from '../../src/protocol/keyspan/operator.js';
 import { DaemonFixture, eventually, signal } from '../support/daemon/daemon-fixture.js';
 import { refusedUpgrade, type RawSocket, type Message } from '../support/daemon/raw-socket.js';
+import { needsOneMachine } from '../support/machines/follower.js';
 
 let daemon: DaemonFixture;
 let status: StatusDocument;
@@ -324,6 +325,7 @@ describe('a connection', () => {
   });
 
   test('is throttled above the limit of requests in flight, and the admitted requests complete', async () => {
+    needsOneMachine('both stopped HSMs count as hung, which closes the connection');
     const hsms = await daemon.allActive();
     await using socket = await daemon.socket({ url });
     const count = LIMITS.connection_inflight_max + 100;
