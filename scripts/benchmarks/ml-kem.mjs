@@ -38,14 +38,9 @@ const readWord = (memory) => koffi.decode(memory, 'uint64_t');
 /** Binds the default interface. Every argument is a word, and every error is thrown. */
 function load(path) {
   const found = [null];
-  koffi
-    .load(path)
-    .func('unsigned long C_GetInterface(void *, void *, _Out_ void **, unsigned long)')(
-    null,
-    null,
-    found,
-    0,
-  );
+  const module = koffi.load(path);
+  const signature = 'unsigned long C_GetInterface(void *, void *, _Out_ void **, unsigned long)';
+  module.func(signature)(null, null, found, 0);
   const list = koffi.decode(found[0], WORD_BYTES, 'void *');
   const bind = ([name, [at, count]]) => {
     const type = koffi.proto(name, 'uint64_t', Array(count).fill('uint64_t'));
@@ -56,7 +51,8 @@ function load(path) {
     };
     return [name, checked];
   };
-  return Object.fromEntries(Object.entries(FUNCTIONS).map(bind));
+  // koffi unloads a library that nothing refers to
+  return { ...Object.fromEntries(Object.entries(FUNCTIONS).map(bind)), module };
 }
 
 function allocate(bytes) {
