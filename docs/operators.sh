@@ -159,7 +159,6 @@ keyspan hsm stop "$STOPPED"
 await_active $((HSMS - 1))
 create_user erin crypto-user erin-came-later
 keyspan hsm start "$STOPPED"
-await_active "$HSMS"
 [ "$(coverage erin)" = inconsistent ] || fail 'the stopped HSM has the user'
 
 say 'Repeat the command to repair the user'

@@ -55,6 +55,19 @@ test.each([
   expect(await succeed('status')).not.toContain('Next step');
 });
 
+test.each([
+  ['kill', 'start'],
+  ['stop', 'start'],
+  ['pause', 'resume'],
+])('after %s and %s, the next command finds the HSM in service', async (down, up) => {
+  const [, absent, leaving] = await listHsms();
+  await succeed(`hsm ${down} ${absent?.id}`);
+  const refusal = await run(`hsm replace ${leaving?.id}`);
+  expect(refusal.stderr).toContain(`Start ${absent?.id}`);
+  expect(await succeed(`hsm ${up} ${absent?.id}`)).toBe(`${absent?.id} is ACTIVE`);
+  await succeed(`hsm replace ${leaving?.id}`);
+});
+
 test('a crashed HSM needs no command', async () => {
   await succeed('hsm crash a');
   expect(await succeed('status')).not.toMatch(/hsm (?:start|resume|wipe)/);
@@ -72,9 +85,8 @@ test('HSMs that cannot start return once the cause is removed, or are replaced',
       return hsm?.pid === null || undefined;
     }, 'the process has exited');
     renameSync(folder(id), installation.path(id));
-    await run(`hsm start ${id}`);
+    expect(await succeed(`hsm start ${id}`)).toBe(`${id} is FAILED`);
   }
-  await waitFor('FAILED', 2);
   const [, wipeSecond = '', list = ''] = await readAdvice('key create', 'KMSInternalException');
   expect(await succeed(list)).toContain('REASON');
   renameSync(installation.path(first), folder(first));
@@ -98,7 +110,6 @@ test("the advice for a key store names the HSMs of the store's cluster", async (
   expect(findCommands((await run(create)).stderr)).toEqual(commands);
   await succeed('hsm start a');
   for (const command of commands) await succeed(command);
-  await waitFor('ACTIVE', 2, cluster);
   await succeed(create);
   await waitFor('ACTIVE', 3);
 }, 120_000);

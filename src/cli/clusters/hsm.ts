@@ -1,6 +1,8 @@
+import { deadlineIn, waitUntil } from '../../core/deadline.js';
+import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { HsmState, HsmStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
@@ -12,12 +14,12 @@ import { findCluster, listClusters, resolveHsm } from '../../installation/cluste
 import { addHome } from '../../terminal/advised-home.js';
 
 const CHANGES = [
-  ['start', 'HsmStart', 'start an HSM that was stopped or killed'],
+  ['start', 'HsmStart', 'start an HSM that was stopped or killed, and wait for it'],
   ['stop', 'HsmStop', 'stop an HSM gracefully; it stays down until started'],
   ['kill', 'HsmKill', 'kill -9 an HSM; it stays down until started'],
   ['crash', 'HsmCrash', 'kill -9 an HSM; Keyspan restarts it automatically'],
   ['pause', 'HsmPause', 'suspend an HSM, like a hung machine, until resumed'],
-  ['resume', 'HsmResume', 'resume a paused HSM'],
+  ['resume', 'HsmResume', 'resume a paused HSM, and wait for it'],
   [
     'replace',
     'HsmReplace',
@@ -29,6 +31,9 @@ const CHANGES = [
     'destroy an HSM and its copy of the keys; Keyspan replaces it with a new HSM',
   ],
 ] as const;
+
+const ENTERING_SERVICE: readonly HsmState[] = ['STARTING', 'JOINING', 'CATCHING_UP'];
+const POLL_MS = 50;
 
 type HsmOptions = ClusterOptions & { readonly id: string };
 
@@ -81,9 +86,27 @@ async function changeHsm(
   options: HsmOptions,
 ): Promise<number> {
   const params = { id: await resolveHsm(options, options.id) };
-  const hsm = await callLongRunning(findHome(options.home), action, params);
+  let hsm = await callLongRunning(findHome(options.home), action, params);
+  if (action === 'HsmStart' || action === 'HsmResume') hsm = await waitForService(options, hsm);
   if (!options.id.startsWith('hsm-')) await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
+}
+
+/**
+ * Many refusals advise starting an HSM, and the next command must then find it in service.
+ * @returns its last status, also if it has failed or is still on its way
+ */
+async function waitForService({ home }: HsmOptions, started: HsmStatus): Promise<HsmStatus> {
+  let hsm = started;
+  const hasSettled = async (): Promise<boolean> => {
+    const clusters = listClusters(await callOperator(findHome(home), 'Status'));
+    const found = clusters.flatMap(({ hsms }) => hsms).find(({ id }) => id === started.id);
+    hsm = found ?? hsm;
+    return !found || !ENTERING_SERVICE.includes(found.state);
+  };
+  const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);
+  await waitUntil(hasSettled, { deadline, pollMs: POLL_MS });
+  return hsm;
 }
 
 /** Changing the wrong cluster succeeds, so nothing else would show the mistake. */
