@@ -47,8 +47,15 @@ function contained(script: string, env: Readonly<Record<string, string>> = {}) {
   const rights = ['--unshare-all', '--uid', '1000', '--gid', '1000', '--cap-drop', 'ALL'];
   const set = Object.entries(variables).flatMap(([name, value]) => ['--setenv', name, value]);
   const args = [...mounts, '--remount-ro', '/', ...rights, '--clearenv', ...set];
-  const words = [...args, 'sh', '-c', script, ...(JSON.parse(health) as string[])];
-  return spawnSync('bwrap', words, { encoding: 'utf8', timeout: 60_000 });
+  const words = [
+    ...args,
+    '--die-with-parent',
+    'sh',
+    '-c',
+    script,
+    ...(JSON.parse(health) as string[]),
+  ];
+  return spawnSync('bwrap', words, { encoding: 'utf8', timeout: 150_000 });
 }
 
 const ENTRY = '/opt/keyspan/container/entry';

@@ -91,7 +91,16 @@ class Machine {
       PATH: `${this.folder}/bin:${dirname(process.execPath)}:/usr/bin:/bin`,
       APT_CONFIG: join(this.folder, 'apt/settings'),
     };
-    const words = [...mounts, ...rights, '--chdir', this.folder, 'bash', '-ec', script];
+    const words = [
+      ...mounts,
+      ...rights,
+      '--die-with-parent',
+      '--chdir',
+      this.folder,
+      'bash',
+      '-ec',
+      script,
+    ];
     return spawnSync('bwrap', words, { env, encoding: 'utf8', timeout: 100_000 });
   }
 }
