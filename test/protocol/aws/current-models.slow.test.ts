@@ -72,6 +72,10 @@ function listDifferences(actions: Actions, model: ServiceModel, side: Side): str
 
 /** The model of this deprecated field lacks newer specs, such as ML_DSA_65, which AWS returns. */
 const NEWER_SPEC = /(?:KeyMetadata|GetPublicKey)\.CustomerMasterKeySpec adds /;
+/** AWS's own tests show that KMS applies these patterns, although its model lacks them. */
+const UNMODELLED_PATTERN = /(?:KeyId|\.NewCustomKeyStoreName) has pattern .*, not undefined$/;
+const isKnown = (difference: string): boolean =>
+  NEWER_SPEC.test(difference) || UNMODELLED_PATTERN.test(difference);
 
 describe.each<[string, Actions]>([
   ['kms', KMS_SCHEMAS],
@@ -85,7 +89,7 @@ describe.each<[string, Actions]>([
   });
 
   test.each<Side>(['request', 'response'])('in the fields and values of each %s', (side) => {
-    const found = listDifferences(actions, model, side).filter((one) => !NEWER_SPEC.test(one));
+    const found = listDifferences(actions, model, side).filter((one) => !isKnown(one));
     expect(found).toEqual([]);
   });
 
