@@ -1,4 +1,5 @@
 // @module-tag python
+// @module-tag long
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ERRORS } from '../../src/core/errors.js';

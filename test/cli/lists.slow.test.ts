@@ -1,4 +1,5 @@
 // Whatever a list prints as text is in its JSON too.
+// @module-tag long
 import { writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { beforeAll, expect, test } from 'vitest';

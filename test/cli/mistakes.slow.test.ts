@@ -1,4 +1,5 @@
 // Common mistakes, made with real clients. Each must lead to the next step.
+// @module-tag long
 import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

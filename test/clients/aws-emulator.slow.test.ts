@@ -1,4 +1,5 @@
 // The recipes for running beside AWS Emulator, against a stand-in with its own CA and access key.
+// @module-tag long
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

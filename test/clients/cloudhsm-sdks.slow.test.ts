@@ -1,5 +1,6 @@
 // @module-tag jdk
 // @module-tag maven
+// @module-tag long
 import type { Backup, Cluster, Hsm } from '@aws-sdk/client-cloudhsm-v2';
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -1,5 +1,6 @@
 // In CI, test/aws covers the actions that the provider calls.
 // @module-tag python
+// @module-tag long
 import { DescribeBackupsCommand, type Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import {
   DescribeCustomKeyStoresCommand,

@@ -1,4 +1,5 @@
 // Each test installs a client of its own.
+// @module-tag long
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,5 @@
 // Each example runs as its README says, with the packed kits and outside the checkout. The files in
 // `additions` take its SDK through a key store, in an installation that the examples share.
-// @module-tag long
 // @module-tag jdk
 // @module-tag maven
 // @module-tag release

@@ -1,5 +1,3 @@
-// In CI, test/verdicts/xks-check covers the check, and test/aws/external-stores the key store.
-// @module-tag long
 // @module-tag aws-cli
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

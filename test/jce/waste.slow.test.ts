@@ -1,5 +1,6 @@
 // @module-tag jdk
 // @module-tag linux
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readCheck, startCheck, startRecord } from '../support/daemon/records.js';
 import { JavaScene } from '../support/programs/java-scene.js';

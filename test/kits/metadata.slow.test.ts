@@ -1,5 +1,4 @@
 // What the registries and licence scanners read.
-// @module-tag long
 // @module-tag python
 // @module-tag release
 import { execFileSync } from 'node:child_process';

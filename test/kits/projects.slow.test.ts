@@ -1,4 +1,3 @@
-// @module-tag long
 // Adopts each kit in a project with the manual's own lines, and uses it as a team would.
 // @module-tag jdk
 // @module-tag maven

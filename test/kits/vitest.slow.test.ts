@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag long
 import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

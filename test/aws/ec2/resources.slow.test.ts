@@ -1,4 +1,5 @@
 // @module-tag python
+// @module-tag long
 import { describe, expect, test } from 'vitest';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import type { Ec2Answer } from '../../support/aws/ec2-client.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Frame } from '../../../src/cli/installation/top-frame.js';
 import { pause } from '../../../src/core/deadline.js';

@@ -1,5 +1,4 @@
 // Breaks a home with random sets of causes, and then does only what the messages say.
-// @module-tag long
 import {
   cpSync,
   mkdirSync,

@@ -1,5 +1,6 @@
 // @module-tag chrome
 // The pages show what the daemon's rules decide, and do not work it out again.
+// @module-tag long
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';

@@ -1,4 +1,5 @@
 // @module-tag chrome
+// @module-tag long
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Locator } from 'playwright-core';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';

@@ -1,5 +1,6 @@
 // What is typed is not lost, and what is shown is about the text on the screen.
 // @module-tag chrome
+// @module-tag long
 import { beforeAll, describe, expect, test } from 'vitest';
 import { findHome } from '../../../src/home/find-home.js';
 import { callOperator } from '../../../src/installation/operator-client.js';

@@ -1,4 +1,4 @@
-// In CI, test/operator/diagnosis/key-stores.slow.test.ts covers the failures of a store.
+// In CI, test/faults/key-stores.slow.test.ts covers the failures of a store.
 // @module-tag long
 // @module-tag jq
 // @module-tag aws-cli

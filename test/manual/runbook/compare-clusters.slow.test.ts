@@ -1,4 +1,3 @@
-// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 // docs/compare-clusters.sh, while a cluster is replaced by hand with one from an older backup.

@@ -1,4 +1,3 @@
-// @module-tag long
 // @module-tag aws-cli
 // @module-tag jq
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CKA, CKK, CKM, CKO, CKR } from '../../../src/core/pkcs11.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CKA, CKK, CKM, CKO, CKU } from '../../../src/core/pkcs11.js';

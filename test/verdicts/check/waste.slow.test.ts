@@ -1,5 +1,6 @@
 // @module-tag linux
 // What `check` and `report` do with the notes about waste.
+// @module-tag long
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

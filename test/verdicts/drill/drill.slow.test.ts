@@ -1,4 +1,3 @@
-// In CI, drill-rows.slow.test.ts and verdict.slow.test.ts run real drills.
 // @module-tag jdk
 // @module-tag python
 import { execFile, execFileSync } from 'node:child_process';

@@ -1,5 +1,4 @@
 // Slow operations that end badly, in a drill and as injected faults.
-// @module-tag long
 import { join } from 'node:path';
 import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';
 import { expect, test } from 'vitest';

@@ -1,5 +1,4 @@
 // Real programs that a drill advises, and their twins that follow the advice word for word.
-// @module-tag long
 // @module-tag python
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';

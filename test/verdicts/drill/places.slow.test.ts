@@ -1,5 +1,4 @@
 // Real programs that handle every failure, except at one place.
-// @module-tag long
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';

@@ -1,5 +1,3 @@
-// In CI, short-pages.slow.test.ts probes a server, and verdict.test.ts judges the probes.
-// @module-tag long
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

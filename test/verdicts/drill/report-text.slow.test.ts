@@ -1,5 +1,3 @@
-// In CI, verdict.slow.test.ts and drill-rows.slow.test.ts read the reports of real drills.
-// @module-tag long
 // @module-tag python
 // Whole reports of real drills. After a change, run this file with --update and read the diff.
 import { expect, test } from 'vitest';

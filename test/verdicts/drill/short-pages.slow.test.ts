@@ -1,4 +1,3 @@
-// @module-tag long
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { RunDirectory } from '../../support/daemon/run-directory.js';

@@ -1,4 +1,3 @@
-// @module-tag long
 // @module-tag python
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';

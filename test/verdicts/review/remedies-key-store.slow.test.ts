@@ -2,6 +2,7 @@
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for a cluster's network, and for its key store.
+// @module-tag long
 import { expect, test } from 'vitest';
 import { REGION } from '../../support/aws/cloudhsm-account.js';
 import { AS_ADMIN, ReviewedCluster } from '../../support/review/reviewed-cluster.js';

@@ -1,6 +1,7 @@
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for users, quorums and keys.
+// @module-tag long
 import { describe, expect, test } from 'vitest';
 import { AS_ADMIN, AS_ORDERS, ReviewedCluster } from '../../support/review/reviewed-cluster.js';
 import { sample } from '../../support/sample.js';

@@ -1,5 +1,3 @@
-// In CI, planted-faults.slow.test.ts covers the check.
-// @module-tag long
 import { assert, expect, test } from 'vitest';
 import { CAUSES } from '../../../src/verdicts/xks-check/advice/causes.js';
 import { sample } from '../../support/sample.js';

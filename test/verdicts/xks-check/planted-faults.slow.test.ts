@@ -1,5 +1,4 @@
 // Tests the judge: each planted fault fails its own clause, and each allowed variant passes.
-// @module-tag long
 import { expect, test } from 'vitest';
 import { CLAUSE_ADVICE } from '../../../src/verdicts/xks-check/advice/causes.js';
 import { INVALID_REQUESTS } from '../../../src/verdicts/xks-check/advice/invalid-requests.js';
