@@ -26,10 +26,10 @@ describe('--slow and --release', () => {
     const [slow, release] = [list('slow'), list('release')];
     expect([...list('default'), ...slow, ...release].toSorted()).toEqual(list('all').toSorted());
     expect(slow).toContain('[main] test/kits/kits.slow.test.ts');
-    expect(release).toContain('[main] test/examples/examples.slow.test.ts');
+    expect(slow).toContain('[main] test/examples/examples.slow.test.ts');
     expect(slow).toContain('[main] test/manual/readme.slow.test.ts');
     expect(release).toContain('[main] test/scripts/archive.slow.test.ts');
-    expect(release).toContain('[main] test/kits/projects.slow.test.ts');
+    expect(release).toContain('[main] test/clients/terraform.slow.test.ts');
     const listProjects = (files: string[]) => new Set(files.map((file) => file.split(' ')[0]));
     expect(listProjects(slow)).not.toContain('[with-archive]');
     expect(listProjects(slow)).not.toContain('[through-follower]');
