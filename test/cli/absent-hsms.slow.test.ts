@@ -23,9 +23,9 @@ async function listHsms(cluster?: string): Promise<HsmStatus[]> {
   return JSON.parse(await succeed('status --json')).cluster.hsms;
 }
 
-const waitFor = (state: string, count: number, cluster?: string) =>
+const waitFor = (state: string, count: number) =>
   eventually(async () => {
-    const found = (await listHsms(cluster)).filter((hsm) => hsm.state === state);
+    const found = (await listHsms()).filter((hsm) => hsm.state === state);
     return found.length === count || undefined;
   }, `${count} HSMs are ${state}`);
 
