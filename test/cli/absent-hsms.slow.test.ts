@@ -75,21 +75,57 @@ test('a crashed HSM needs no command', async () => {
   await waitFor('ACTIVE', 3);
 });
 
+const findTokens = (id: string): string => join(installation.home, 'hsms', id, 'tokens');
+const returnToken = (id: string): void => renameSync(installation.path(id), findTokens(id));
+
+const waitForHsm = (id: string, isWanted: (hsm: HsmStatus) => boolean) =>
+  eventually(
+    async () => (await listHsms()).find((hsm) => hsm.id === id && isWanted(hsm)),
+    `${id} has changed`,
+  );
+
+async function takeToken(id: string): Promise<void> {
+  await succeed(`hsm stop ${id}`);
+  await waitForHsm(id, ({ pid }) => pid === null);
+  renameSync(findTokens(id), installation.path(id));
+}
+
+/** @returns the HSM's id, and the command that is still waiting for it */
+async function startWithoutToken() {
+  const [id = ''] = (await listHsms()).map((hsm) => hsm.id);
+  await takeToken(id);
+  const start = installation.keyspan('hsm', 'start', id);
+  await waitForHsm(id, ({ state }) => state === 'FAILED');
+  return { id, start };
+}
+
+test('a start outlasts an attempt that failed before the cause was removed', async () => {
+  const { id, start } = await startWithoutToken();
+  returnToken(id);
+  const { code, stdout } = await start;
+  expect([code, String(stdout).trim()]).toEqual([0, `${id} is ACTIVE`]);
+});
+
+test('a start fails if another command takes the HSM down', async () => {
+  const { id, start } = await startWithoutToken();
+  await succeed(`hsm kill ${id}`);
+  const { code, stderr } = await start;
+  returnToken(id);
+  await succeed(`hsm start ${id}`);
+  expect([code, stderr]).toEqual([1, expect.stringContaining('and is KILLED.')]);
+});
+
 test('HSMs that cannot start return once the cause is removed, or are replaced', async () => {
   const [first = '', second = ''] = (await listHsms()).map(({ id }) => id);
-  const folder = (id: string): string => join(installation.home, 'hsms', id, 'tokens');
-  for (const id of [first, second]) {
-    await succeed(`hsm stop ${id}`);
-    await eventually(async () => {
-      const hsm = (await listHsms()).find((listed) => listed.id === id);
-      return hsm?.pid === null || undefined;
-    }, 'the process has exited');
-    renameSync(folder(id), installation.path(id));
-    expect(await succeed(`hsm start ${id}`)).toBe(`${id} is FAILED`);
+  for (const id of [first, second]) await takeToken(id);
+  const starts = [installation.keyspan('hsm', 'start', first), run(`hsm resume ${second}`)];
+  for (const start of await Promise.all(starts)) {
+    expect(start.stderr).toMatch(/did not go into service, and is FAILED \(.*found no token/);
+    expect([start.code, String(start.stdout)]).toEqual([1, '']);
   }
   const [, wipeSecond = '', list = ''] = await readAdvice('key create', 'KMSInternalException');
   expect(await succeed(list)).toContain('REASON');
-  renameSync(installation.path(first), folder(first));
+  returnToken(first);
   await waitFor('ACTIVE', 2);
   await succeed('key create');
   expect(wipeSecond).toBe(`hsm wipe ${second}`);

@@ -1,8 +1,6 @@
-import { deadlineIn, waitUntil } from '../../core/deadline.js';
-import { LIMITS } from '../../core/limits.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import type { HsmState, HsmStatus, InstallationStatus } from '../../protocol/keyspan/operator.js';
+import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import { callOperator, callLongRunning } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import type { ClusterOptions } from '../../terminal/global-options.js';
@@ -12,6 +10,7 @@ import { note, printResult } from '../../terminal/output.js';
 import { suggestOtherClusters } from '../../installation/other-clusters.js';
 import { findCluster, listClusters, resolveHsm } from '../../installation/cluster-selection.js';
 import { addHome } from '../../terminal/advised-home.js';
+import { waitForService } from './hsm-service.js';
 
 const CHANGES = [
   ['start', 'HsmStart', 'start an HSM that was stopped or killed, and wait for it'],
@@ -31,9 +30,6 @@ const CHANGES = [
     'destroy an HSM and its copy of the keys; Keyspan replaces it with a new HSM',
   ],
 ] as const;
-
-const ENTERING_SERVICE: readonly HsmState[] = ['STARTING', 'JOINING', 'CATCHING_UP'];
-const POLL_MS = 50;
 
 type HsmOptions = ClusterOptions & { readonly id: string };
 
@@ -86,27 +82,11 @@ async function changeHsm(
   options: HsmOptions,
 ): Promise<number> {
   const params = { id: await resolveHsm(options, options.id) };
-  let hsm = await callLongRunning(findHome(options.home), action, params);
-  if (action === 'HsmStart' || action === 'HsmResume') hsm = await waitForService(options, hsm);
+  const home = findHome(options.home);
+  let hsm = await callLongRunning(home, action, params);
+  if (action === 'HsmStart' || action === 'HsmResume') hsm = await waitForService(home, hsm.id);
   if (!options.id.startsWith('hsm-')) await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
-}
-
-/**
- * Many refusals advise starting an HSM, and the next command must then find it in service.
- * @returns its last status, also if it has failed or is still on its way
- */
-async function waitForService({ home }: HsmOptions, started: HsmStatus): Promise<HsmStatus> {
-  let hsm = started;
-  const hasSettled = async (): Promise<boolean> => {
-    const clusters = listClusters(await callOperator(findHome(home), 'Status'));
-    const found = clusters.flatMap(({ hsms }) => hsms).find(({ id }) => id === started.id);
-    hsm = found ?? hsm;
-    return !found || !ENTERING_SERVICE.includes(found.state);
-  };
-  const deadline = deadlineIn(LIMITS.hsm_start_timeout_ms);
-  await waitUntil(hasSettled, { deadline, pollMs: POLL_MS });
-  return hsm;
 }
 
 /** Changing the wrong cluster succeeds, so nothing else would show the mistake. */
