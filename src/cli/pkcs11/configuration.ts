@@ -31,14 +31,22 @@ const javaString = (path: string): string =>
 /** Whether Java's configuration can express a path. It also expands `${property}`. */
 export const isJavaPath = (path: string): boolean => !/[\u{100}-\u{10ffff}]|\$\{/u.test(path);
 
+interface Target {
+  readonly module: string;
+  readonly socket: string;
+  /** p11-kit's line that names the module or the socket */
+  readonly entry: string;
+  /** whether the daemon answers with CloudHSM's profile */
+  readonly isCloudHsm?: boolean;
+}
+
 /**
  * Fills in a tool's template. p11-kit and Keyspan's module take the rest of a line as it is, so
  * their values are not quoted.
- * @param entry p11-kit's line that names the module or the socket
  */
 export function formatConfiguration(
   tool: Tool,
-  { module, socket, entry }: Readonly<Record<'module' | 'socket' | 'entry', string>>,
+  { module, socket, entry, isCloudHsm = false }: Target,
 ): string {
   const values: Readonly<Record<string, string>> = {
     SOCKET: socket,
@@ -46,6 +54,7 @@ export function formatConfiguration(
     MODULE_SHELL: quoteForScript(module),
     MODULE_QUOTED: doubleQuoted(module),
     MODULE_JAVA: javaString(module),
+    IS_CLOUDHSM: String(isCloudHsm),
   };
   const template = readFileSync(packageFile(`native-config/pkcs11/${TOOLS[tool]}`), 'utf8');
   return template.replaceAll(/@(\w+)@/g, (all, name: string) => values[name] ?? all);

@@ -3,7 +3,7 @@ import { Argument, Option } from 'commander';
 import { findClientFolderPath } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
-import { callOperator } from '../../installation/operator-client.js';
+import { callOperator, findAnyStatus } from '../../installation/operator-client.js';
 import {
   findDefaultToken,
   formatVariables,
@@ -154,7 +154,9 @@ async function pkcs11Config(
   const needsModule = tool !== 'module' && !isRemote;
   const module = needsModule ? await moduleFor(options) : '';
   const entry = isRemote ? `remote: ${formatSocketAddress(socket)}` : `module: ${module}`;
-  const text = formatConfiguration(tool, { module, socket, entry });
+  const status = tool === 'java' ? await findAnyStatus(home) : undefined;
+  const isCloudHsm = status?.settings?.['pkcs11Profile'] === 'cloudhsm';
+  const text = formatConfiguration(tool, { module, socket, entry, isCloudHsm });
   if (tool === 'java' && !isJavaPath(module)) {
     const advice = 'Link or copy the module to an ASCII path, and put that in the line "library".';
     note(line`Warning: Java's configuration cannot express the path ${module}. ${advice}`);

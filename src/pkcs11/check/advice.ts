@@ -125,7 +125,10 @@ const CALLS: { readonly [N in P11CallName]?: Detail } = {
   C_DigestKey: portable('Identify the key by CKA_CHECK_VALUE, or by a MAC of fixed data.'),
   C_LoginUser: portable('Use C_Login with the PIN user:password.'),
   C_SeedRandom: portable('Leave the call out; the HSM seeds itself.'),
-  C_SessionCancel: portable('Finish the operation, or close the session.'),
+  C_SessionCancel: portable(
+    "Finish the operation, or close the session. Java's SunPKCS11 does that by itself on " +
+      'CloudHSM, so check Java with --pkcs11-profile cloudhsm.',
+  ),
   C_SignRecoverInit: NO_RECOVERY,
   C_SignRecover: NO_RECOVERY,
   C_VerifyRecoverInit: NO_RECOVERY,
