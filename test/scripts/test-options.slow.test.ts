@@ -25,7 +25,7 @@ describe('--slow and --release', () => {
   test('share no file, and with the default tier they run all that --all runs', () => {
     const [slow, release] = [list('slow'), list('release')];
     expect([...list('default'), ...slow, ...release].toSorted()).toEqual(list('all').toSorted());
-    expect(slow).toContain('[main] test/kits/kits.slow.test.ts');
+    expect(slow).toContain('[main] test/kits/projects.slow.test.ts');
     expect(slow).toContain('[main] test/examples/examples.slow.test.ts');
     expect(slow).toContain('[main] test/manual/readme.slow.test.ts');
     expect(release).toContain('[main] test/scripts/archive.slow.test.ts');

@@ -3,7 +3,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** Small files that run for minutes. */
 const LONG = [
   /terraform|runbook|remedies|histories/,
-  /\/(?:archive-damage|drill|examples|kits|lab|missing-waits|operators|package|projects)\.slow/,
+  /\/kits\/(?:java|python)\.slow/,
+  /\/(?:archive-damage|drill|examples|lab|missing-waits|operators|package|projects)\.slow/,
 ];
 
 /**
