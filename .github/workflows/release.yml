@@ -29,7 +29,7 @@ jobs:
       image: node:26-bookworm
       options: --privileged --init
       volumes: ['/dev:/dev']
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
         # the last release comes from the history

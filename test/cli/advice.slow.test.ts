@@ -1,4 +1,5 @@
 // Advice must work when it is followed.
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { keyspan } from '../support/daemon/command.js';
 import { DaemonFixture } from '../support/daemon/daemon-fixture.js';

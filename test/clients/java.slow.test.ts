@@ -2,6 +2,7 @@
 // with p11-kit's client.
 // @module-tag jdk
 // @module-tag p11-kit
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clientVersion } from '../../src/native-files/client-module.js';

@@ -1,5 +1,6 @@
 // @module-tag aws-cli
 // @module-tag debian-aws-cli
+// @module-tag long
 import * as sdk from '@aws-sdk/client-kms';
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';

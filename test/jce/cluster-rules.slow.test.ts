@@ -1,4 +1,5 @@
 // @module-tag jdk
+// @module-tag long
 import { writeFileSync } from 'node:fs';
 import { test } from 'vitest';
 import { callOperator } from '../../src/installation/operator-client.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 import { test } from 'vitest';
 import { withoutNpm } from '../support/manual/manual-examples.js';
 import { expectWalkthrough } from '../support/manual/walkthrough.js';

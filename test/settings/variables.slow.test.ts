@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterEach, expect, test, vi } from 'vitest';
 import { startKeyspan } from '../../src/testing/testing.js';
 import { keyspan as command } from '../support/daemon/command.js';

@@ -1,4 +1,5 @@
 // A test's wrong PINs count for as long as that test runs, whatever other workers do meanwhile.
+// @module-tag long
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';

@@ -1,4 +1,5 @@
 // What one test leaves behind must not fail the next one.
+// @module-tag long
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

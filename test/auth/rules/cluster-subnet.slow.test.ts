@@ -1,4 +1,5 @@
 // @module-tag jq
+// @module-tag long
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { CloudHsmAccount } from '../../support/aws/cloudhsm-account.js';

@@ -1,5 +1,6 @@
 // @module-tag python
 // @module-tag aws-cli
+// @module-tag long
 import { expect, test } from 'vitest';
 import { judgeCertificate } from '../../../src/cli/clusters/certificate-findings.js';
 import { eventually } from '../../support/daemon/daemon-fixture.js';

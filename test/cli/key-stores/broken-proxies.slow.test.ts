@@ -1,4 +1,5 @@
 // `xks check` and the commands of a key store give the same advice, and it fits the cause.
+// @module-tag long
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer as createHttpServer, type RequestListener } from 'node:http';

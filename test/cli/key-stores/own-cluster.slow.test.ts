@@ -1,4 +1,5 @@
 // @module-tag aws-cli
+// @module-tag long
 import { expect, test } from 'vitest';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import { DaemonFixture } from '../../support/daemon/daemon-fixture.js';

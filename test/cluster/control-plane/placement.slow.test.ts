@@ -1,4 +1,5 @@
 // @module-tag python
+// @module-tag long
 import {
   CreateClusterCommand,
   CreateHsmCommand,

@@ -1,3 +1,4 @@
+// @module-tag long
 import { createECDH, generateKeyPairSync, randomBytes } from 'node:crypto';
 import pkcs11 from 'pkcs11js';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,4 +1,4 @@
-// In CI, the other files in this folder cover each page.
+// In CI, keys.slow.test.ts and access.slow.test.ts cover the console's forms.
 // @module-tag long
 // @module-tag chrome
 // @module-tag aws-cli

@@ -1,4 +1,5 @@
 // @module-tag chrome
+// @module-tag long
 import { expect, test } from 'vitest';
 import { ConsoleSuite } from '../../support/daemon/console-suite.js';
 

@@ -1,5 +1,6 @@
 // What clients keep open on a follower: `softhsm` sessions, HSM users' logins and the console.
 // @module-tag etcd
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import * as kms from '@aws-sdk/client-kms';

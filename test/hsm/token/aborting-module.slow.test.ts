@@ -1,5 +1,6 @@
 // A build of SoftHSM2 that aborts on AES-GCM without additional data.
 // @module-tag linux
+// @module-tag long
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

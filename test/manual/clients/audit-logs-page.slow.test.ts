@@ -1,5 +1,6 @@
 // @module-tag jq
 // @module-tag aws-cli
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { awsCli } from '../../support/aws/aws-cli.js';

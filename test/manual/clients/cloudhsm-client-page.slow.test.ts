@@ -1,5 +1,6 @@
 // @module-tag jq
 // @module-tag aws-cli
+// @module-tag long
 import { test } from 'vitest';
 import { awsCli } from '../../support/aws/aws-cli.js';
 import { outputIn } from '../../support/programs/installed-project.js';

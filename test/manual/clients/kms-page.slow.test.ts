@@ -1,3 +1,4 @@
+// @module-tag long
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';

@@ -1,5 +1,6 @@
 // Faults in PKCS #11 calls, as a real application sees them through each of Keyspan's libraries.
 // @module-tag python
+// @module-tag long
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { callOperator } from '../../../src/installation/operator-client.js';
 import { findModuleLibrary } from '../../../src/core/pkcs11-libraries/module-profile.js';

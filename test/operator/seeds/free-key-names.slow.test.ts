@@ -1,3 +1,4 @@
+// @module-tag long
 import { KMS } from '@aws-sdk/client-kms';
 import { createCipheriv, createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

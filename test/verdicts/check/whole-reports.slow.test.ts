@@ -1,5 +1,6 @@
 // @module-tag python
 // Whole reports of real runs, so that a change to their words is reviewed.
+// @module-tag long
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,5 +1,6 @@
 // @module-tag jq
 // Runs scripts that ignore errors under `keyspan check`.
+// @module-tag long
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

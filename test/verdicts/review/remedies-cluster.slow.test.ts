@@ -1,6 +1,7 @@
 // @module-tag aws-cli
 // @module-tag jq
 // Follows the remedies for a cluster's certificates, HSMs, backups and mutual TLS.
+// @module-tag long
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

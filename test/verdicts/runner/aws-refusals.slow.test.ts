@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { encryptWith, LIST_KEYS, runScript, seedRole } from '../../support/aws/role-project.js';

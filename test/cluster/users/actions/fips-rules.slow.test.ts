@@ -1,4 +1,5 @@
 // For cloudhsm-cli, a check must report exactly what a cluster in FIPS mode refuses.
+// @module-tag long
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // Tries every cell of the guide's tables. They are written out here a second time, by column.
+// @module-tag long
 import { generateKeyPairSync, randomBytes, verify } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CURVES } from '../../../../src/core/cryptography/curves.js';

@@ -1,5 +1,6 @@
 // Repeats what a public probe measured on real clusters (docs/reference/cloudhsm-rules.md), in both
 // modes.
+// @module-tag long
 import { createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CURVES, type Curve } from '../../../../src/core/cryptography/curves.js';
