@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { Argument, Option } from 'commander';
-import { findClientFolderPath } from '../../core/home-paths.js';
+import { findClientFolderPath, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator, findAnyStatus } from '../../installation/operator-client.js';
@@ -154,8 +154,7 @@ async function pkcs11Config(
   const needsModule = tool !== 'module' && !isRemote;
   const module = needsModule ? await moduleFor(options) : '';
   const entry = isRemote ? `remote: ${formatSocketAddress(socket)}` : `module: ${module}`;
-  const status = tool === 'java' ? await findAnyStatus(home) : undefined;
-  const isCloudHsm = status?.settings?.['pkcs11Profile'] === 'cloudhsm';
+  const isCloudHsm = tool === 'java' && (await findProfile(home)) === 'cloudhsm';
   const text = formatConfiguration(tool, { module, socket, entry, isCloudHsm });
   if (tool === 'java' && !isJavaPath(module)) {
     const advice = 'Link or copy the module to an ASCII path, and put that in the line "library".';
@@ -165,6 +164,12 @@ async function pkcs11Config(
   if (out === undefined) printRaw(text.trimEnd());
   else writeOutputFile(out, text, { mode: 0o644 });
   return EXIT.ok;
+}
+
+/** Unknown if no daemon runs, or if this user may reach only its PKCS #11 socket. */
+async function findProfile(home: Home): Promise<unknown> {
+  const status = await findAnyStatus(home).catch(() => undefined);
+  return status?.settings?.['pkcs11Profile'];
 }
 
 /** Returns the module's path, and prints the reason if it had to fall back to p11-kit's client. */

@@ -1,9 +1,11 @@
 // @module-tag p11-kit
+import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { TOOLS } from '../../../src/cli/pkcs11/configuration.js';
 import { diagnose } from '../../../src/cli/pkcs11/doctor.js';
 import {
@@ -91,6 +93,16 @@ describe('keyspan pkcs11 config', () => {
     const words = ['pkcs11', 'config', 'p11-kit', '--home', join(home, '.keyspan')];
     const { stdout } = await keyspan(words, { env });
     expect(stdout.toString()).toMatch(/^module: \/.+\/libkeyspan_pkcs11\.so$/m);
+  });
+
+  test("writes Java's even if the daemon cannot be asked for its profile", async () => {
+    const home = findHome(join(folder, 'unreachable'));
+    mkdirSync(home.runtime, { recursive: true, mode: 0o700 });
+    onTestFinished(() => rmSync(home.runtime, { recursive: true }));
+    await using server = createServer((socket) => socket.destroy());
+    await once(server.listen(home.operatorSocket), 'listening');
+    const { stdout } = await keyspan(['pkcs11', 'config', 'java'], { home: home.root });
+    expect(stdout.toString()).toContain('CKA_SENSITIVE = false');
   });
 
   test('refuses unknown tools', async () => {
