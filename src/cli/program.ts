@@ -149,7 +149,7 @@ const NOUNS: Readonly<Record<string, readonly Noun[]>> = {
   ],
   'Clusters and HSMs:': [
     ['cluster', () => import('./clusters/cluster.js')],
-    ['hsm', () => import('./clusters/hsm.js')],
+    ['hsm', () => import('./hsms/hsm.js')],
     ['user', () => import('./users/user.js')],
     ['backup', () => import('./clusters/backup.js')],
     ['cloudhsm-cli', () => import('./cloudhsm-cli-command.js')],

@@ -84,7 +84,7 @@ async function changeHsm(
   const params = { id: await resolveHsm(options, options.id) };
   const home = findHome(options.home);
   let hsm = await callLongRunning(home, action, params);
-  if (action === 'HsmStart' || action === 'HsmResume') hsm = await waitForService(home, hsm.id);
+  if (action === 'HsmStart' || action === 'HsmResume') hsm = await waitForService(home, params.id);
   if (!options.id.startsWith('hsm-')) await noteDefaultCluster(options);
   return printResult(options, hsm, line`${hsm.id} is ${hsm.state}`);
 }
