@@ -5,8 +5,10 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { keyspan } from '../../support/daemon/command.js';
+import { lockAddresses } from '../../support/daemon/released-home.js';
 import { fakeDate } from '../../support/faketime.js';
 import { startEtcd, type Etcd } from '../../support/machines/etcd.js';
+import { MANY_STEPS } from '../../support/step.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const RELEASED = join(import.meta.dirname, '../../vectors/home-v1');
@@ -44,13 +46,15 @@ test('a home in etcd restarts without an option, and no other daemon can use its
   await first.call('Encrypt', { KeyId, Plaintext: 'aGk=' });
 });
 
-test('a home of the first release moves to etcd and back, and keeps working', async () => {
+test('a home of 0.1.0 moves to etcd and back, and keeps working', MANY_STEPS, async () => {
+  const archive = join(RELEASED, 'home.tar.gz');
+  using _alone = lockAddresses(archive, 'exclusive');
   // on this date, none of the home's backups has expired
   const { home, run, call } = makeHome(fakeDate('@2027-01-01 00:00:00'));
   const url = etcd.url();
   const { letters } = JSON.parse(readFileSync(join(RELEASED, 'expect.json'), 'utf8'));
   mkdirSync(home, { mode: 0o700 });
-  spawnSync('tar', ['-xzf', join(RELEASED, 'home.tar.gz'), '-C', home, '--strip-components=1']);
+  spawnSync('tar', ['-xzf', archive, '-C', home, '--strip-components=1']);
   const letter = { CiphertextBlob: letters[0], EncryptionContext: { n: '0' } };
   await expect(run(...UP, '--store', url)).rejects.toThrow('keyspan store move');
 

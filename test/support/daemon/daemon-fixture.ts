@@ -52,6 +52,7 @@ export class DaemonFixture implements AsyncDisposable {
   #child: ChildProcess | undefined;
   #leader: Leader<DaemonFixture> | undefined;
   readonly #closing: AsyncDisposable[] = [];
+  readonly #held = new DisposableStack();
 
   private constructor(home: Home) {
     this.home = home;
@@ -284,7 +285,13 @@ export class DaemonFixture implements AsyncDisposable {
     );
   }
 
+  /** Keeps something until the fixture has ended, and its daemon has stopped. */
+  hold(resource: Disposable): void {
+    this.#held.use(resource);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
+    using _held = this.#held;
     for (const each of this.#closing.splice(0)) await each[Symbol.asyncDispose]();
     await this.down();
     const left = this.processes();
