@@ -1,4 +1,4 @@
-// What the kits' tests share: the packed kits, and a folder outside the checkout to install them in.
+// What the kits' tests share: the packed kits, and a folder for them outside the checkout.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

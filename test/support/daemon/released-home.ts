@@ -5,8 +5,8 @@ import { DaemonFixture } from './daemon-fixture.js';
 const LOCK_TIMEOUT_SECONDS = 400;
 
 /**
- * All copies of a home have the same addresses. A copy in SQLite takes others if they are in use, so
- * such copies share the lock. A copy in etcd cannot, and must wait until no other test file has one.
+ * All copies of a home have the same addresses. A copy in SQLite takes others if they are in use,
+ * so such copies share the lock. A copy in etcd cannot, and must be the only one.
  */
 export function lockAddresses(archive: string, mode: 'shared' | 'exclusive'): Disposable {
   const file = openSync(archive, 'r');
