@@ -7,7 +7,7 @@
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <keyspan.version>0.18.0</keyspan.version>
+    <keyspan.version>0.19.0</keyspan.version>
     <keyspan.platform>linux-x64-glibc</keyspan.platform>
   </properties>
 
