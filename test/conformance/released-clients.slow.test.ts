@@ -30,6 +30,7 @@ const RELEASES = [
   '0.15.0',
   '0.16.0',
   '0.17.0',
+  '0.18.0',
 ];
 /** A date on which the certificates of all stored client folders are valid. */
 const CLIENTS_DATE = '@2030-01-01 00:00:00';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { unpackHome } from '../support/daemon/released-home.js';
 
-const FOLDER = packageFile('test/vectors/home-0.17.0');
+const FOLDER = packageFile('test/vectors/home-0.18.0');
 
 test("the last release's home opens, and decrypts its ciphertexts", async () => {
   await using daemon = unpackHome(`${FOLDER}/home.tar.gz`);
