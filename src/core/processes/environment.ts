@@ -22,3 +22,12 @@ export function isOnPath(program: string, env: Environment = process.env): boole
     }
   });
 }
+
+/**
+ * The variables for a child process or a thread that replies with messages. Under `node --watch`,
+ * Node.js would send the name of each module that it loads over the same channel.
+ */
+export function withoutWatchReports(): Environment {
+  const { WATCH_REPORT_DEPENDENCIES: _, ...others } = process.env;
+  return others;
+}

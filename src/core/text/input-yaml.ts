@@ -1,6 +1,7 @@
 import { LIMITS } from '../limits.js';
 import { packageFile } from '../package-file.js';
 import { ownNode } from '../processes/distribution.js';
+import { withoutWatchReports } from '../processes/environment.js';
 import { parseInputJson } from './input-json.js';
 import { positionIn, InputError, NO_BREAK_SPACE, normalizeLineEnds } from './input-text.js';
 import type { YamlOptions } from './yaml-document.js';
@@ -70,6 +71,7 @@ function askParser(request: YamlRequest): Promise<YamlReply> {
   const parser = fork(packageFile('dist/cli/yaml-process.cjs'), {
     execPath: ownNode(),
     execArgv: [],
+    env: withoutWatchReports(),
     serialization: 'advanced',
     stdio: 'ignore',
   });

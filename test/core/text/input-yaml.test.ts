@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseInputYaml } from '../../../src/core/text/input-yaml.js';
 
 test.each(['a: [1]', '{"a": [1]}', '{a: [1]}'])('%j is parsed', async (text) => {
@@ -46,4 +46,10 @@ test('a log of JSON lines is refused without being read as YAML', async () => {
   await expect(parseInputYaml(log)).rejects.toThrow('line 2, column 1: there is text after');
   process.off('worker', onWorker);
   expect(onWorker).not.toHaveBeenCalled();
+});
+
+test("under node --watch, Node's own messages are not taken for the document", async () => {
+  vi.stubEnv('WATCH_REPORT_DEPENDENCIES', '1');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await parseInputYaml('a: &a 1\nb: *a')).toEqual({ a: 1, b: 1 });
 });
