@@ -61,13 +61,7 @@ async function replacePolicy(
   const key = await findKey(options);
   const base = given ?? key.policy;
   const Policy = members ? changeMembers(base, key, members) : base;
-  const kept = members?.removed.find((arn) => Policy.includes(`"${arn}"`) || !base.includes(arn));
-  if (kept !== undefined) {
-    const message = base.includes(kept)
-      ? line`Another statement of the policy also names ${kept}. Give the whole policy as a file.`
-      : line`The policy does not name ${kept}.`;
-    throw new KeyspanError('KeyspanRefused', message);
-  }
+  for (const arn of members?.removed ?? []) requireRemoved(arn, { before: base, after: Policy });
   const changes = [
     ['administrators added', members?.admins],
     ['users added', members?.users],
@@ -84,6 +78,20 @@ async function replacePolicy(
     throw withHint(error, locateRefusedCharacter(base));
   }
 }
+
+function requireRemoved(arn: string, policy: { before: string; after: string }): void {
+  if (!namesArn(policy.before, arn)) {
+    throw new KeyspanError('KeyspanRefused', line`The policy does not name ${arn}.`);
+  }
+  if (namesArn(policy.after, arn)) {
+    const message = line`Another statement of the policy also names ${arn}.`;
+    throw new KeyspanError('KeyspanRefused', `${message} Give the whole policy as a file.`);
+  }
+}
+
+/** Whether any string of a policy is exactly this ARN, however its JSON escapes it. */
+const namesArn = (policy: string, arn: string): boolean =>
+  JSON.stringify(JSON.parse(policy)).includes(JSON.stringify(arn));
 
 export async function tagKey(
   options: KeyOptions & { readonly tags: Readonly<Record<string, string>> },

@@ -330,6 +330,18 @@ describe("a key's settings", () => {
     await text(`key policy ${id} ${file}`);
     expect(await may('signer', 'Sign')).toBe(true);
   });
+
+  test('--remove refuses a principal whose name only begins that of another', async () => {
+    const { aws } = (await daemon.status()).endpoints;
+    for (const UserName of ['app', 'app-worker']) {
+      await query(aws, 'iam', 'CreateUser', { UserName });
+    }
+    const id = await text('key create --user app-worker');
+    expect(await failure(`key policy ${id} --remove app`)).toMatch(/does not name \S+user\/app\./);
+    await text(`key policy ${id} --user app`);
+    expect(await text(`key policy ${id} --remove app`)).toContain('removed');
+    expect(await text(`key policy ${id}`)).toContain('user/app-worker');
+  });
 });
 
 test.each(['policy KEY', 'create --policy', 'import SECRET --spec HMAC_256 --policy'])(
