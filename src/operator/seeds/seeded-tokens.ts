@@ -26,15 +26,15 @@ interface NamedToken {
 }
 
 /**
- * Creates the tokens that seeds and `--token` request, and remembers one of them for `keyspan env`.
+ * Creates the tokens that seeds and `--token` request, and remembers their PINs for `keyspan env`.
  */
 export class SeededTokens {
   readonly #context: TokenParts;
   readonly #clusters: ClusterSet;
   /** prevents concurrent requests from creating two tokens with the same label */
   readonly #lock = new ReadWriteLock();
-  /** the first token of the most recent request; its PIN is kept only in memory */
-  #named: NamedToken | undefined;
+  /** the tokens of the most recent request come first; their PINs are kept only in memory */
+  #named: readonly NamedToken[] = [];
 
   constructor(context: TokenParts, clusters: ClusterSet) {
     this.#context = context;
@@ -52,6 +52,7 @@ export class SeededTokens {
     return await this.#lock.exclusive(async () => {
       const result = { made: 0, present: 0, withOtherPin: [] as string[] };
       const unavailable: string[] = [];
+      const named: NamedToken[] = [];
       for (const spec of specs) {
         if (ending.signal.aborted) break;
         const existing = this.#list().find(({ info }) => info?.label === spec.label);
@@ -64,8 +65,10 @@ export class SeededTokens {
         result[existing ? 'present' : 'made'] += 1;
         if (hasPin === undefined) unavailable.push(spec.label);
         if (hasPin === false) result.withOtherPin.push(spec.label);
-        if (spec === specs[0]) this.#remember(serial, spec.pin, hasPin);
+        const tried = { file: this.#find(serial)?.tokenFileId, isRight: hasPin ?? false };
+        named.push({ serial, pin: spec.pin, tried });
       }
+      this.#remember(named);
       return { ...result, ...(unavailable.length > 0 && { unavailable }) };
     });
   }
@@ -88,25 +91,21 @@ export class SeededTokens {
   }
 
   /**
-   * Returns the first token of the most recent request, or else the oldest token, or else the free
-   * slot.
+   * Returns the most recently requested token that still exists, or else the oldest token, or else
+   * the free slot.
    */
   async findDefault(): Promise<DefaultToken> {
-    const tokens = this.#list();
-    const named = tokens.find(({ serial }) => serial === this.#named?.serial);
-    const { info, slot = 0 } = named ?? tokens[0] ?? {};
+    const named = this.#named.find(({ serial }) => this.#find(serial));
+    const token = named ? this.#find(named.serial) : this.#list()[0];
+    const { info, slot = 0 } = token ?? {};
     // some applications pad labels with NUL, which no environment variable can hold
     const [label = ''] = (info?.label ?? '').split('\0');
-    return {
-      label,
-      slot,
-      pin: named && this.#named ? await this.#confirmPin(named, this.#named) : '',
-    };
+    return { label, slot, pin: token && named ? await this.#confirmPin(token, named) : '' };
   }
 
   /** Keeps `keyspan env` current after the operator has changed a PIN. */
   notePin(serial: string, pin: string): void {
-    if (this.#named?.serial === serial) this.#named = { serial, pin };
+    this.#named = this.#named.map((named) => (named.serial === serial ? { serial, pin } : named));
   }
 
   #requireProfile(): void {
@@ -119,9 +118,11 @@ export class SeededTokens {
     throw new KeyspanError('KeyspanUsage', message);
   }
 
-  #remember(serial: string, pin: string, isRight: boolean | undefined): void {
-    const file = this.#list().find((token) => token.serial === serial)?.tokenFileId;
-    this.#named = { serial, pin, tried: { file, isRight: isRight ?? false } };
+  /** Also forgets the tokens that have been deleted. */
+  #remember(newest: readonly NamedToken[]): void {
+    const others = new Set(this.#list().map(({ serial }) => serial));
+    for (const { serial } of newest) others.delete(serial);
+    this.#named = [...newest, ...this.#named.filter(({ serial }) => others.has(serial))];
   }
 
   /**
@@ -140,6 +141,10 @@ export class SeededTokens {
 
   #list(): Partition[] {
     return findTokenCluster(this.#clusters.all)?.partitions.list() ?? [];
+  }
+
+  #find(serial: string): Partition | undefined {
+    return this.#list().find((token) => token.serial === serial);
   }
 
   async #create({ label, pin, soPin = pin }: TokenSpec): Promise<{ serial: string }> {

@@ -95,6 +95,22 @@ test('token change-pin takes the old PIN or the SO PIN, and keyspan env follows'
   await text('token delete locker');
 });
 
+test('after a scratch token is deleted, keyspan env names the earlier token with its PIN', async () => {
+  const named = async (): Promise<string[]> => {
+    const { KEYSPAN_P11_TOKEN, KEYSPAN_P11_PIN } = await json('env');
+    return [KEYSPAN_P11_TOKEN, KEYSPAN_P11_PIN];
+  };
+  await text('up --detach --token first:1111 --token second:2222');
+  await text('token create scratch --pin 3333');
+  expect(await named()).toEqual(['scratch', '3333']);
+  await text('token change-pin second --pin 2222 --new-pin 4444');
+  await text('token delete scratch');
+  expect(await named()).toEqual(['first', '1111']);
+  await text('token delete first');
+  expect(await named()).toEqual(['second', '4444']);
+  await text('token delete second');
+});
+
 test('in another profile, token create says how to switch', async () => {
   const other = DaemonFixture.ofTest();
   await other.up({ cluster: false, port: 0 });
