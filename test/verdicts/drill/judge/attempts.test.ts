@@ -67,3 +67,24 @@ test.each([
   await TestEnd({ ...(await TestBegin({ ...start, ...next })), failure: '' });
   expect(attempts.all).toEqual([{ test: 'a', isHit }]);
 });
+
+test.each([
+  ["the first worker's process", 1, ['a']],
+  ["the second worker's process", 2, ['b']],
+  ['a server that the workers share', 3, ['a', 'b']],
+  ['an unknown process', undefined, ['a', 'b']],
+])('among two workers, a hit on %s counts for its tests', async (_, pid, hitTests) => {
+  const tests = new RunningTests();
+  const attempts = new FailedAttempts();
+  tests.attempts.listen((...failed) => attempts.noteFailure(...failed));
+  const { TestBegin, TestEnd } = tests.handlers();
+  const common = { owner: process.pid, isGroup: false };
+  const first = await TestBegin({ ...common, name: 'a', pid: 1 });
+  const second = await TestBegin({ ...common, name: 'b', pid: 2 });
+  attempts.noteHit(tests.listAttempts(pid));
+  await TestEnd({ ...first, failure: '' });
+  await TestEnd({ ...second, failure: '' });
+  expect(attempts.all.filter(({ isHit }) => isHit).map((attempt) => attempt.test)).toEqual(
+    hitTests,
+  );
+});
