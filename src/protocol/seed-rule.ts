@@ -45,6 +45,8 @@ export interface SeedReport {
   readonly undecided?: readonly string[];
   /** gone from the file, but a seed cannot withdraw them */
   readonly kept?: readonly string[];
+  /** access keys that an override does not list, but that running programs may have */
+  readonly spared?: readonly string[];
   /** changed in the file, but the key is pending deletion */
   readonly postponed?: readonly string[];
   /** the policies that it has replaced or removed, such as `the trust policy of role/app` */
@@ -58,10 +60,14 @@ export interface SeedReport {
 /**
  * What a seed is to its installation, if it is not the home's own.
  * - `layer`: it comes on top of other seeds, and leaves alone what it omits
+ * - `override`: a test's layer, which sets all its values, whatever has happened to them since
  * - `outer`: that of a surrounding command, which the installation may have already
  */
-export const SEED_MODES = ['layer', 'outer'] as const;
+export const SEED_MODES = ['layer', 'override', 'outer'] as const;
 export type SeedMode = (typeof SEED_MODES)[number];
+
+export const isLayerMode = (mode: SeedMode | undefined): boolean =>
+  mode === 'layer' || mode === 'override';
 
 /** A default that the file writes out. A home agrees with it as it does with an absent value. */
 export const DEFAULT = '\0';
@@ -89,6 +95,8 @@ export interface Comparison {
   readonly unrecorded: UnrecordedChoice | undefined;
   /** present for a layer: the collections that it writes out. It withdraws only from these */
   readonly layerLists?: readonly string[] | undefined;
+  /** whether a value that was changed through the API follows the file too */
+  readonly isOverride?: boolean | undefined;
 }
 
 /** Whether a layer is silent about a value, which then stays as it is, in the memory too. */
@@ -103,7 +111,7 @@ export interface Following {
 
 /** Applies the rule to each value of an entry. */
 export function followSeed(comparison: Comparison): Following {
-  const { memory, wanted, current, unrecorded } = comparison;
+  const { memory, wanted, current, unrecorded, isOverride } = comparison;
   const given = new Map(memory.given);
   const changes: SeedChange[] = [];
   const undecided: string[] = [];
@@ -111,7 +119,8 @@ export function followSeed(comparison: Comparison): Following {
     if (isOmitted(comparison, name)) continue;
     const values = { last: given.get(name), wanted: wanted.get(name), current: current.get(name) };
     const isOpen = memory.undecided.includes(name) && !agree(values.wanted, values.current);
-    const isOverwritten = isOpen && unrecorded === 'overwrite';
+    const isOfSeeds = wanted.has(name) || given.has(name);
+    const isOverwritten = (isOverride && isOfSeeds) || (isOpen && unrecorded === 'overwrite');
     const step = chooseStep(isOverwritten ? { ...values, last: values.current } : values);
     if (step) changes.push({ name, ...splitName(name), step });
     else if (isOpen && unrecorded === undefined) undecided.push(name);

@@ -1,7 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { APPLICATION } from '../core/faults/application-faults.js';
 import { isUsedUp } from '../core/faults/fault-rules.js';
 import { callOperator, callLongRunning } from '../installation/operator-client.js';
@@ -22,13 +20,13 @@ import { parseArn, rootArn } from '../core/arn.js';
 import { KeyspanError } from '../core/errors.js';
 import { isHsmId, newSecretAccessKey, newTestAccountKeyId } from '../core/ids.js';
 import type { Home } from '../core/home-paths.js';
-import { writeCopy } from '../core/text/copied-file.js';
 import type {
   InstallationStatus,
   SeedResult,
   OperatorResults,
 } from '../protocol/keyspan/operator.js';
 import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';
+import { sendSeed } from './seed-request.js';
 import { SimulatedClock } from './simulated-clock.js';
 import { InstallationSnapshot } from './installation-snapshot.js';
 import { listActiveHsms, TestHsm } from './test-hsm.js';
@@ -329,22 +327,12 @@ export class Keyspan implements AsyncDisposable {
   }
 
   /**
-   * Applies a seed on top of the earlier ones. It creates what is missing, and existing entries
-   * keep the fields that it omits.
+   * Applies a seed on top of the earlier ones. It creates what is missing, and sets its values
+   * even if a test has changed them. Existing entries keep the fields that it omits.
    * @param seed the path of a seed file (docs/guides/seeds.md), or its content
    */
   async seed(seed: string | object): Promise<void> {
-    if (typeof seed === 'string') {
-      return await this.#applySeed(resolve(seed));
-    }
-    const folder = mkdtempSync(join(tmpdir(), 'keyspan-seed-'));
-    try {
-      const path = join(folder, 'seed.json');
-      writeCopy(path, JSON.stringify(seed));
-      await this.#applySeed(path);
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
+    this.warnOfSeed(await sendSeed(this.#home, seed, 'override'));
   }
 
   /**
@@ -395,10 +383,6 @@ export class Keyspan implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
-  }
-
-  async #applySeed(path: string): Promise<void> {
-    this.warnOfSeed(await callLongRunning(this.#home, 'Seed', { path, mode: 'layer' }));
   }
 
   /**

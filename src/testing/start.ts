@@ -32,6 +32,8 @@ import { requireCurrentNode } from './current-node.js';
 import { Keyspan } from './keyspan.js';
 import { refuseUnknownOptions } from './option-names.js';
 import { hasTokens } from './seed-content.js';
+import { sendSeed } from './seed-request.js';
+import { findHome } from '../home/find-home.js';
 import { KeyspanError } from '../core/errors.js';
 import { unwrapError } from '../core/errors/suppressed.js';
 
@@ -114,7 +116,8 @@ async function prepare(
 ): Promise<Keyspan> {
   if (clock instanceof Date) await keyspan.clock.set(clock);
   else if (clock !== undefined) await keyspan.clock.advance(clock);
-  if (seed !== undefined) await keyspan.seed(seed);
+  // unlike a test's seed, this one leaves the changes of tests that are already running
+  if (seed !== undefined) keyspan.warnOfSeed(await sendSeed(findHome(keyspan.home), seed, 'layer'));
   return keyspan;
 }
 

@@ -81,6 +81,12 @@ async function isolates(test: Puppet): Promise<{ token: string }> {
   }
   const { KeyMetadata } = await root.describeKey({ KeyId: 'alias/seeded' });
   expect(KeyMetadata?.Description).toBe('first');
+  // the same value again undoes the test's change
+  await root.updateKeyDescription({ KeyId: KeyMetadata?.KeyId, Description: 'changed' });
+  writeFileSync(seed, JSON.stringify({ keys: [{ ...key, description: 'first' }] }));
+  await test.ask(`seed ${seed}`);
+  const again = await root.describeKey({ KeyId: 'alias/seeded' });
+  expect(again.KeyMetadata?.Description).toBe('first');
   return { token };
 }
 

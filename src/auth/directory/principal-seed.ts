@@ -68,6 +68,8 @@ export interface PrincipalSeed {
   readonly unrecorded?: UnrecordedChoice | undefined;
   /** whether existing entries keep the fields that it omits */
   readonly isLayer?: boolean;
+  /** whether it also puts back the access keys that were deleted or deactivated */
+  readonly isOverride?: boolean;
 }
 
 /** `--as` ignores trust policies, so a role that is only used in that way needs none. */

@@ -67,13 +67,13 @@ const SESSION_SECONDS = 3_600;
  * policy or group, EntityAlreadyExists for another principal's access key, KeyspanConfig
  */
 export function checkPrincipalSeed(directory: Directory, seed: PrincipalSeed): void {
-  const { policies = [], groups = [], users = [], roles = [], unrecorded, isLayer } = seed;
+  const { policies = [], groups = [], users = [], roles = [] } = seed;
   const seededArns = new Set(policies.map((one) => iamArn('policy', nameAndPath(one))));
   for (const one of groups) requirePolicies(directory, seededArns, `group ${one.name}`, one);
   for (const one of users) requireGroups(directory, groups, one);
   for (const one of users) requirePolicies(directory, seededArns, `user ${one.name}`, one);
   for (const one of roles) requirePolicies(directory, seededArns, `role ${one.name}`, one);
-  const pass = { directory, createdAt: 0, unrecorded, isLayer };
+  const pass = toPass(directory, seed, 0);
   const freedIds = new Set(listWithdrawals(pass, seed).flatMap((step) => step().freedIds ?? []));
   for (const step of listStages({ ...pass, freedIds }, seed).flat()) step();
 }
@@ -91,13 +91,18 @@ export async function seedPrincipals(
   createdAt: number,
 ): Promise<SeedReport[]> {
   checkPrincipalSeed(directory, seed);
-  const pass = { directory, createdAt, unrecorded: seed.unrecorded, isLayer: seed.isLayer };
+  const pass = toPass(directory, seed, createdAt);
   const withdrawals = listWithdrawals(pass, seed).filter((step) => step().writes.length > 0);
   const reports: SeedReport[][] = [];
   for (const steps of [withdrawals, ...listStages(pass, seed)]) {
     reports.push(await commitSteps(directory, steps));
   }
   return reports.flat();
+}
+
+function toPass(directory: Directory, seed: PrincipalSeed, createdAt: number): SeedPass {
+  const { unrecorded, isLayer, isOverride } = seed;
+  return { directory, createdAt, unrecorded, isLayer, isOverride };
 }
 
 export const listSeededArns = ({ users = [], roles = [] }: PrincipalSeed): ListedPrincipals =>
@@ -306,12 +311,12 @@ function rootStep(pass: SeedPass, { account, accessKeys }: SeededRoot): Step {
   return withAccessKeys({ ...NONE, report }, followRootKeys(pass, { account, accessKeys }));
 }
 
-function withAccessKeys(own: Step, { part, changes, undecided }: FollowedKeys): Step {
+function withAccessKeys(own: Step, { part, changes, undecided, spared = [] }: FollowedKeys): Step {
   const { report } = own;
   const changed = [...(report?.changed ?? []), ...changes.map(({ name }) => name)];
   return {
     ...joinParts(own, part),
-    report: report && { ...report, changed, undecided },
+    report: report && { ...report, changed, undecided, spared },
     freedIds: changes.flatMap(({ step, element }) => (step === 'withdraw' ? element : [])),
   };
 }

@@ -32,6 +32,7 @@ export interface SeedPass {
   readonly createdAt: number;
   readonly unrecorded?: UnrecordedChoice | undefined;
   readonly isLayer?: boolean | undefined;
+  readonly isOverride?: boolean | undefined;
   /** whether it only withdraws access keys, which frees their ids for other principals */
   readonly isWithdrawing?: boolean;
   /** for a pass that commits nothing: the ids that the withdrawals would have freed */
@@ -45,6 +46,8 @@ interface KeyHolder {
   readonly ids: readonly string[];
   /** absent if it has no record of an earlier seed */
   readonly memory: SeedMemory | undefined;
+  /** whether it keeps the keys that a layer's list lacks */
+  readonly isSpared?: boolean | undefined;
 }
 
 export interface FollowedKeys {
@@ -54,6 +57,7 @@ export interface FollowedKeys {
   readonly memory: SeedMemory;
   readonly changes: readonly SeedChange[];
   readonly undecided: readonly string[];
+  readonly spared?: readonly string[];
 }
 
 const nameKey = (id: string): string => `accessKeys.${id}`;
@@ -73,13 +77,13 @@ export function followAccessKeys(
   const { keys } = pass.directory;
   for (const key of given) requireValid(key);
   const wanted = listSecrets(keys, given, ({ secret }) => toBytes(secret));
-  const held = holder.ids.map((id) => ({ id }));
-  const current = listSecrets(keys, held, ({ id }) => keys.stored(id)?.value.secret);
+  const current = listCurrent(pass, holder);
   // without a record, the file's keys are added, and only the others are in doubt
   const memory = holder.memory ?? toMemory([], [...current.keys()]);
-  const lists = written ? ['accessKeys'] : [];
+  const lists = written && !holder.isSpared ? ['accessKeys'] : [];
   const layerLists = pass.isLayer ? lists : undefined;
-  const comparison = { memory, wanted, current, unrecorded: pass.unrecorded, layerLists };
+  const { unrecorded, isOverride } = pass;
+  const comparison = { memory, wanted, current, unrecorded, layerLists, isOverride };
   const following = followSeed(comparison);
   const isDeferred = ({ step }: SeedChange): boolean => step === 'set' && !!pass.isWithdrawing;
   const changes = following.changes.filter((change) => !isDeferred(change));
@@ -104,7 +108,8 @@ export function followAccessKeys(
 
 /**
  * No API changes a root's access keys, so the seed puts back any that is missing. It never takes
- * the installation's own key, or the key of a test's account.
+ * the installation's own key, or the key of a test's account. An override takes none from the
+ * installation's root, because a run or a kit may have given any of them to its programs.
  * @throws the errors of `followAccessKeys`; KeyspanConfig
  */
 export function followRootKeys(
@@ -122,7 +127,11 @@ export function followRootKeys(
     ...stored.seeded,
     given: stored.seeded.given.filter(([name]) => names.includes(name)),
   };
-  const followed = followAccessKeys(pass, { arn, ids, memory }, accessKeys);
+  const isSpared = pass.isOverride && directory.keys.isOwnRoot(arn);
+  const followed = {
+    ...followAccessKeys(pass, { arn, ids, memory, isSpared }, accessKeys),
+    ...(isSpared && { spared: ids.filter((id) => !isListed(id)).map(nameKey) }),
+  };
   const isLast = all.every((id) => ids.includes(id) && !followed.ids.includes(id));
   if (isLast && directory.keys.isOwnRoot(arn)) {
     throw cannotFollow('accessKeys', "The installation's root would lose its only access key.");
@@ -151,6 +160,17 @@ function requireValid({ id, secret }: SeededAccessKey): void {
   throw new KeyspanError('ValidationException', message);
 }
 
+/** For an override, a key that was deactivated differs from any that a file can have. */
+function listCurrent(
+  { directory: { keys }, isOverride }: SeedPass,
+  { ids }: KeyHolder,
+): SeedValues {
+  const held = ids.map((id) => ({ id }));
+  const secrets = listSecrets(keys, held, ({ id }) => keys.stored(id)?.value.secret);
+  const inactive = isOverride ? ids.filter((id) => keys.stored(id)?.value.active === false) : [];
+  return new Map([...secrets, ...inactive.map((id) => [nameKey(id), 'inactive'] as const)]);
+}
+
 function listSecrets<K extends { readonly id: string }>(
   keys: StoredAccessKeys,
   all: readonly K[],
@@ -164,9 +184,9 @@ function listSecrets<K extends { readonly id: string }>(
   );
 }
 
-/** A key that was deactivated stays so, even with a new secret. */
+/** A key that was deactivated stays so, even with a new secret, unless the seed is an override. */
 function setKey(
-  { directory: { keys }, createdAt, freedIds }: SeedPass,
+  { directory: { keys }, createdAt, freedIds, isOverride }: SeedPass,
   holder: KeyHolder,
   { id, secret }: SeededAccessKey,
 ): CommitPart {
@@ -176,7 +196,7 @@ function setKey(
     throw new KeyspanError('EntityAlreadyExists', message);
   }
   const principal = parsePrincipal(holder.arn);
-  const active = present?.active ?? true;
+  const active = isOverride || (present?.active ?? true);
   const put = keys.put({ id, secret: toBytes(secret), principal, active, createdAt });
   return writeKey(keys, id, put);
 }

@@ -9,6 +9,7 @@ import { HomeLock } from '../../home/home-lock.js';
 import { explainKilledDaemon } from '../../home/killed-daemon.js';
 import type { InstallationStatus } from '../../protocol/keyspan/operator.js';
 import type { TokenSpec } from '../../protocol/keyspan/token-specs.js';
+import type { SeedMode } from '../../protocol/seed-rule.js';
 import { FLAGS } from '../../settings/flags.js';
 import {
   readProjectSettings,
@@ -31,7 +32,11 @@ import {
 } from '../../installation/daemon-process.js';
 import type { DaemonFile } from '../../installation/daemon-file.js';
 import type { NestedUp } from '../../installation/nested-runs/replacement.js';
-import { isReplacementRoot, listOuterCommands } from '../../home/run-state/run-folder.js';
+import {
+  isOuterRoot,
+  isReplacementRoot,
+  listOuterCommands,
+} from '../../home/run-state/run-folder.js';
 import type { SharedOptions } from '../../terminal/global-options.js';
 import { checkRequirements } from '../../installation/requirements.js';
 import { parseTokens, selectProfile } from '../../installation/softhsm/token-option.js';
@@ -105,7 +110,8 @@ export async function up(flags: UpOptions): Promise<number> {
       // nothing is starting, so a long seed must not keep other commands waiting
       ownLock?.[Symbol.dispose]();
       refuseSecondDaemon(home, running.pid);
-      await applyToRunning({ home, status: running }, options, { seed, project });
+      const isExplicit = flags.seed !== undefined;
+      await applyToRunning({ home, status: running }, options, { seed, isExplicit, project });
       if (options.recover) {
         await (await import('./recovery.js')).recoverHsms(home, running, backup?.request);
       }
@@ -174,11 +180,18 @@ async function readProject({ ephemeral, home }: UpOptions): Promise<SettingValue
   return undefined;
 }
 
+interface Sources {
+  readonly seed: DaemonFile | undefined;
+  /** whether `--seed` gives the seed, and not a variable or a file */
+  readonly isExplicit: boolean;
+  readonly project: SettingValues | undefined;
+}
+
 /** Refuses the settings that a running installation lacks, and then applies the seed. */
 async function applyToRunning(
   installation: RunningInstallation,
   options: UpOptions,
-  { seed, project }: { seed: DaemonFile | undefined; project: SettingValues | undefined },
+  { seed, isExplicit, project }: Sources,
 ): Promise<void> {
   const { readFileSettings } = await import('../../settings/read-settings.js');
   const { listWanted } = await import('../../installation/wanted-settings.js');
@@ -187,15 +200,26 @@ async function applyToRunning(
   await requireSettings(listWanted(options, file), installation);
   using seedOfFile = seed ? undefined : openSeed({ seed: file.seed as string | undefined });
   const wanted = seed ?? seedOfFile;
-  if (wanted) await applySeed(installation.home, wanted);
+  const { home } = installation;
+  if (wanted) await applySeed(home, wanted, await chooseSeedMode(home, { isExplicit }));
+}
+
+/** @returns undefined for the home's own seed */
+async function chooseSeedMode(
+  home: Home,
+  { isExplicit }: Pick<Sources, 'isExplicit'>,
+): Promise<SeedMode | undefined> {
+  const { callOperator } = await import('../../installation/operator-client.js');
+  // if a run, a check or a kit has started the installation, the home's own seed is theirs
+  const { hasOwner } = await callOperator(home, 'StartSettings');
+  if (!hasOwner && !isReplacementRoot(home.root)) return undefined;
+  // without the check, this seed would be the home's own, which keeps the script's changes
+  return isExplicit && !isOuterRoot(home.root) ? 'override' : 'layer';
 }
 
 /** Applies a seed to a running daemon. */
-async function applySeed(home: Home, seed: DaemonFile): Promise<void> {
-  const { callLongRunning, callOperator } = await import('../../installation/operator-client.js');
-  // if a run, a check or a kit has started the installation, the home's own seed is theirs
-  const { hasOwner } = await callOperator(home, 'StartSettings');
-  const mode = hasOwner || isReplacementRoot(home.root) ? 'layer' : undefined;
+async function applySeed(home: Home, seed: DaemonFile, mode: SeedMode | undefined): Promise<void> {
+  const { callLongRunning } = await import('../../installation/operator-client.js');
   const applying = callLongRunning(home, 'Seed', { path: seed.path, mode });
   const { tokens, warning, ...keys } = await seed.during(applying);
   const count = ({ made, present }: typeof keys): string =>

@@ -161,6 +161,10 @@ export function findReplacementRoot(root: string): string | undefined {
 export const isReplacementRoot = (root: string): boolean =>
   listOuterFolders().some((folder) => locateReplacement(folder) === root);
 
+/** Whether a script's `up` gets this home in place of its own. */
+export const isOuterRoot = (root: string): boolean =>
+  isReplacementRoot(root) || listOuterCommands().some(({ home }) => home === root);
+
 /** Makes the script's other commands wait until this process has started the replacement. */
 export function noteStartBegun(folder: string): void {
   writeFileSync(join(folder, STARTER_FILE), JSON.stringify({ v: 1, ...ownIdentity() }));

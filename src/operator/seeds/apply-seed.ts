@@ -7,7 +7,7 @@ import type { OperatorHandlers } from '../server.js';
 import { checkPrincipalSeed, listSeededArns, seedPrincipals } from '../../auth/directory/seed.js';
 import { simulatedSeconds } from '../../aws/kms/records/records.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
-import type { SeedReport } from '../../protocol/seed-rule.js';
+import { isLayerMode, type SeedReport } from '../../protocol/seed-rule.js';
 import type { Seed } from './seed-file.js';
 import { locateEntries } from './layer.js';
 import { spareOuterRole, warnOfOuterRole } from './outer-role.js';
@@ -62,7 +62,7 @@ export async function applySeed(given: Seed, target: SeedTarget): Promise<SeedRe
       const tokens = given.tokens?.length && { tokens: await target.tokens.apply(given.tokens) };
       return { made: 0, present: given.keys.length, ...tokens };
     }
-    const seed = given.mode === 'layer' ? await locateEntries(given, target) : given;
+    const seed = isLayerMode(given.mode) ? await locateEntries(given, target) : given;
     const skipped = seed.skipped && [...seed.skipped];
     const progress: Progress = {
       result: { made: 0, present: 0 },
@@ -100,7 +100,7 @@ async function describeResult(
 ): Promise<SeedResult> {
   const policyWarnings = [
     ...warnOfDifferences(reports),
-    ...(seed.mode === 'layer' ? reportReplacements(reports, entries, target) : []),
+    ...(isLayerMode(seed.mode) ? reportReplacements(reports, entries, target) : []),
     ...warnOfOuterRole(seed, target.served.callers.directory),
     ...(await reportBreaches(seed, target)),
   ];
@@ -167,7 +167,8 @@ const planAccounts: Planner = async (given, { served, clock }, progress) => {
   const { accounts, unrecorded, mode } = given;
   if (Object.values(accounts).every((kind) => kind.length === 0)) return NOTHING;
   const { directory } = served.callers;
-  const seed = { ...spareOuterRole(accounts, directory), unrecorded, isLayer: mode === 'layer' };
+  const rule = { unrecorded, isLayer: isLayerMode(mode), isOverride: mode === 'override' };
+  const seed = { ...spareOuterRole(accounts, directory), ...rule };
   await atPlace('accounts', () => checkPrincipalSeed(directory, seed));
   return async () => {
     const apply = () => seedPrincipals(directory, seed, simulatedSeconds(clock));
@@ -201,7 +202,7 @@ const planBuckets: Planner = async (seed, { served, own, config }, progress) => 
     usual: own ?? config,
     listed: listSeededArns(seed.accounts),
     unrecorded,
-    isLayer: seed.mode === 'layer',
+    mode: seed.mode,
   };
   for (const [at, bucket] of buckets.entries()) {
     await atPlace(`buckets[${at}]`, () => checkBucket(target, bucket));

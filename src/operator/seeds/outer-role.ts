@@ -3,6 +3,7 @@ import type { Directory } from '../../auth/directory/directory.js';
 import type { Seeded } from '../../auth/directory/principal-seed.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { line } from '../../core/text/printable-text.js';
+import { isLayerMode } from '../../protocol/seed-rule.js';
 import type { SeededAccounts } from './account-schema.js';
 import type { Seed } from './seed-file.js';
 
@@ -19,7 +20,7 @@ export const spareOuterRole = (accounts: SeededAccounts, directory: Directory): 
 
 /** A layer that only names the role asks for nothing, and so gets no warning. */
 export function warnOfOuterRole({ accounts, mode }: Seed, directory: Directory): string[] {
-  if (mode !== 'layer') return [];
+  if (!isLayerMode(mode)) return [];
   return (['role', 'user'] as const).flatMap((kind) =>
     accounts[`${kind}s`]
       .filter((entry) => isOuterRole(directory, kind, entry))

@@ -13,6 +13,8 @@ const WORDING: Readonly<Record<Kind, (entry: string, names: string) => string>> 
   changed: (entry, names) => line`The seed has changed ${entry}: ${names}`,
   undecided: (entry, names) => line`Warning: ${entry} differs from the seed in: ${names}`,
   kept: (entry, names) => line`Warning: ${entry} keeps what the seed does not list: ${names}`,
+  spared: (entry, names) =>
+    line`Warning: ${entry} keeps the access keys that running programs may use: ${names}`,
   postponed: (entry, names) =>
     line`Warning: ${entry} is pending deletion, and does not follow the seed in: ${names}`,
 };
@@ -76,5 +78,10 @@ export function describeChanges(reports: readonly SeedReport[]): string[] {
 export function warnOfDifferences(reports: readonly SeedReport[]): string[] {
   const undecided = describe(reports, 'undecided');
   const advice = undecided.length > 0 ? [UNDECIDED_ADVICE] : [];
-  return [...describe(reports, 'postponed'), ...undecided, ...advice];
+  return [
+    ...describe(reports, 'postponed'),
+    ...describe(reports, 'spared'),
+    ...undecided,
+    ...advice,
+  ];
 }

@@ -7,6 +7,7 @@ import {
   DEFAULT,
   digestPolicy,
   followSeed,
+  isLayerMode,
   listTagValues,
   listReplacedLabels,
   presentIf,
@@ -16,6 +17,7 @@ import {
   toMemory,
   toValues,
   type SeedChange,
+  type SeedMode,
   type SeedReport,
   type SeedValues,
   type UnrecordedChoice,
@@ -40,7 +42,7 @@ export interface BucketTarget {
   readonly usual: AccountRegion;
   readonly listed: ListedPrincipals;
   readonly unrecorded: UnrecordedChoice | undefined;
-  readonly isLayer: boolean;
+  readonly mode: SeedMode | undefined;
 }
 
 /** @throws KeyspanError KeyspanConfig if the bucket cannot follow the seed */
@@ -60,10 +62,7 @@ export async function seedBucket(target: BucketTarget, given: SeededBucket): Pro
   const existing = await buckets.create(given.name, { ...record, seeded });
   if (!existing) return [];
   let followed = followBucket(target, existing, given);
-  const isChanged = (['seeded', 'principalIds'] as const).some(
-    (field) => !isDeepStrictEqual(followed.record[field], existing[field]),
-  );
-  if (isChanged) {
+  if (!isDeepStrictEqual(followed.record, existing)) {
     await buckets.update(existing, (bucket) => {
       followed = followBucket(target, bucket, given);
       return followed.record;
@@ -167,8 +166,10 @@ function followBucket(
   const wanted = listWanted(entry, given);
   const current = listValues(name, bucket);
   const memory = bucket.seeded ?? rememberUnrecorded(wanted, current);
-  const layerLists = target.isLayer ? listCollections(entry) : undefined;
-  const comparison = { memory, wanted, current, unrecorded: target.unrecorded, layerLists };
+  const { unrecorded, mode } = target;
+  const layerLists = isLayerMode(mode) ? listCollections(entry) : undefined;
+  const isOverride = mode === 'override';
+  const comparison = { memory, wanted, current, unrecorded, layerLists, isOverride };
   const following = followSeed(comparison);
   const changes = sparePublicAccess(following.changes);
   let record: BucketRecord = { ...bucket, seeded: rememberFollowed(comparison, following) };

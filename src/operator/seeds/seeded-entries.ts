@@ -4,7 +4,7 @@ import { listRootKeys } from '../../auth/directory/seeded-access-keys.js';
 import type { Write } from '../../core/commit.js';
 import { isTestAccountKeyId, type KmsKeyId } from '../../core/ids.js';
 import { flag, object, oneOf, optional, text, type Infer } from '../../protocol/schema.js';
-import { digestValue, splitName } from '../../protocol/seed-rule.js';
+import { digestValue, isLayerMode, splitName } from '../../protocol/seed-rule.js';
 import { divideWrites } from '../../store/conditional-commit.js';
 import { KEYSPACE } from '../../store/keyspace.js';
 import { readAll } from '../../store/scan.js';
@@ -60,7 +60,7 @@ export async function compareEntries(
   target: SeedTarget,
 ): Promise<() => Promise<EntryChanges>> {
   const listed = new Map(listEntries(seed, target).map((entry) => [toStoreKey(entry), entry]));
-  const isLayer = seed.mode === 'layer';
+  const isLayer = isLayerMode(seed.mode);
   // kits apply many small layers, which must not read the records of a large seed each time
   const recorded = await readRecords(target.store, isLayer ? [...listed.keys()] : undefined);
   const deleted: SeededEntry[] = [];

@@ -7,7 +7,7 @@ import { newRequestId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { retry } from '../../core/tasks/retry.js';
 import type { SeedResult } from '../../protocol/keyspan/operator.js';
-import type { SeedReport } from '../../protocol/seed-rule.js';
+import { isLayerMode, type SeedReport } from '../../protocol/seed-rule.js';
 import type { ListedPrincipals } from '../../auth/policies/seed-binding.js';
 import type { KeySeed } from '../../aws/kms/seeds/key-seed.js';
 import type { KeySeeder } from '../../aws/kms/seeds/key-seeder.js';
@@ -74,15 +74,16 @@ export function planKeys(seed: Seed, target: KeyTarget): PlannedKeys {
       place,
     })),
   );
-  return { entries, moves, reports: all.flatMap(({ report }) => report ?? []) };
+  return { entries, moves, reports: [...all, ...moves].flatMap(({ report }) => report ?? []) };
 }
 
 function listRegionalSeeds(key: SeededKey, seed: Seed, { usual }: KeyTarget): KeySeed[] {
   const { account, region } = usual;
   const hasSeparateAliases = seed.aliases !== undefined;
   const { unrecorded, mode } = seed;
-  const layerLists = mode === 'layer' ? (key.lists ?? []) : undefined;
-  const primary = { account, region, ...key, hasSeparateAliases, unrecorded, layerLists };
+  const layerLists = isLayerMode(mode) ? (key.lists ?? []) : undefined;
+  const rule = { unrecorded, layerLists, isOverride: mode === 'override' };
+  const primary = { account, region, ...key, hasSeparateAliases, ...rule };
   const replicas = (key.replicaRegions ?? [])
     .filter((other) => other !== primary.region)
     .map((other) => ({ ...primary, region: other, primaryRegion: primary.region }));

@@ -6,6 +6,7 @@ import { object, oneOf, text } from '../../protocol/schema.js';
 import {
   cannotFollow,
   chooseStep,
+  isLayerMode,
   seedMemorySchema,
   toMemory,
   type SeedMode,
@@ -61,7 +62,7 @@ export async function checkPins(
   const entry = await store.get(path);
   const record = entry && decodeValue(entry.value, recordSchema);
   const given = new Map(record?.serial === serial ? record.seeded.given : []);
-  const dropsSoPin = spec.soPin === undefined && mode !== 'layer';
+  const dropsSoPin = spec.soPin === undefined && !isLayerMode(mode);
   const kept = dropsSoPin && given.delete('soPin') ? ['soPin'] : [];
   const differing: PinField[] = [];
   for (const field of ['pin', 'soPin'] as const) {

@@ -21,6 +21,7 @@ const SILENT = {
   keys: [{ aliases: ['first'] }],
 };
 const REPLACING = { keys: [{ aliases: ['first'], policy: toPolicy([ALLOW]) }] };
+const KEY_ID = '00000000-0000-4000-8000-000000000001';
 const WARNING = 'Warning: this seed replaces the key policy of alias/first.';
 
 const FILES = `echo '${JSON.stringify(SILENT)}' > silent.json
@@ -77,6 +78,44 @@ test.each([...always, ...sample(others, 2)])('%s', MANY_STEPS, async (_way, [out
   const seen = [...new Set(output.match(/^RESULT \w+|^Warning: this seed.*/gm))];
   expect(seen, output + stderr).toEqual(['RESULT denied', WARNING, 'RESULT allowed']);
   expect(stderr.includes('[replaced-policy]'), stderr).toBe(outer === CHECK);
+});
+
+const SEEDING = inNode("testing.connectKeyspan().then(async (k) => (await k.seed('$seed'), k))");
+
+/** The outer command, a script as in `WAYS`, and whether its seed undoes a test's change. */
+const REPEATS = {
+  'up in a run': [...WAYS['up in a run'], true],
+  "a test's seed in a check": ['check', SEEDING, true],
+  'up with a variable in a run': ['run', 'KEYSPAN_SEED=$PWD/$seed keyspan up; sh job', false],
+  'up in a check': ['check', `${UP} --seed $seed; sh job`, false],
+  'a kit in a run': [...WAYS['a kit in a run'], false],
+} as const;
+
+test.each(Object.entries(REPEATS))(
+  'the same seed after PutKeyPolicy: %s',
+  MANY_STEPS,
+  async (_way, [outer, script, isUndone]) => {
+    const lifting = `keyspan call PutKeyPolicy '${JSON.stringify({ KeyId: KEY_ID, Policy: JSON.stringify(toPolicy([ALLOW])) })}'`;
+    const seed = { keys: [{ id: KEY_ID, aliases: ['app'], policy: DENYING }] };
+    const steps = `echo '${JSON.stringify(seed)}' > deny.json; seed=deny.json
+${script}; ${lifting}; sh job; ${script}`;
+    const { stdout, stderr } = await runScript(outer, {}, FILES + steps);
+    expect(stdout.match(/(?<=^RESULT )\w+/gm), stdout + stderr).toEqual([
+      'denied',
+      'allowed',
+      isUndone ? 'denied' : 'allowed',
+    ]);
+  },
+);
+
+test("a test's seed keeps the root's access key that the run has exported", async () => {
+  const withRootKey = (id: string) => ({
+    accounts: { '123456789012': { accessKeys: [{ id, secret: 'guessable' }] } },
+  });
+  const script = `${FILES}echo '${JSON.stringify(withRootKey('AKIDTEST'))}' > root.json
+keyspan up --seed root.json; echo $AWS_ACCESS_KEY_ID; sh job`;
+  const outer = { ...withRootKey('AKIDSUITE'), keys: [{ aliases: ['app'] }] };
+  expect((await runScript('run', outer, script)).stdout).toContain('AKIDSUITE\nRESULT allowed');
 });
 
 test(

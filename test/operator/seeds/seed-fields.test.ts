@@ -1,7 +1,15 @@
 // Every field of the seed's schema has a row here. Those of tokens need a daemon.
 import { describe, expect, test } from 'vitest';
+import { NEW_BUCKET } from '../../../src/aws/s3/records/buckets.js';
 import { editSeed, listSeedFields, SeededHome } from '../../support/aws/seeded-home.js';
-import { ACCOUNT, allow, makePolicy, OTHER_ACCOUNT } from '../../support/kms/kms-fixture.js';
+import {
+  ACCOUNT,
+  allow,
+  inRegion,
+  makePolicy,
+  OTHER_ACCOUNT,
+  ROOT,
+} from '../../support/kms/kms-fixture.js';
 import { policy, trusting } from '../../support/aws/principals-fixture.js';
 
 const KeyId = 'mrk-1234abcd12ab34cd56ef1234567890ab';
@@ -255,8 +263,11 @@ const LISTS = [
 /** following.test.ts and changed-seeds.slow.test.ts test these. */
 const ELSEWHERE = ['unrecorded', 'tokens'];
 
-function buildSeeds(path: string, { given = {}, at = path, next }: Row) {
-  const first = Object.entries(given).reduce<object>((seed, edit) => editSeed(seed, ...edit), SEED);
+const buildFirst = (given: Row['given'] = {}): object =>
+  Object.entries(given).reduce<object>((seed, edit) => editSeed(seed, ...edit), SEED);
+
+function buildSeeds(path: string, { given, at = path, next }: Row) {
+  const first = buildFirst(given);
   return { first, edited: editSeed(first, at, next), without: editSeed(first, at, undefined) };
 }
 
@@ -324,8 +335,11 @@ test.each(Object.entries(REFUSED))(
   },
 );
 
-describe('a layer', () => {
-  const ALL = Object.entries({ ...FOLLOWING, ...MATCHING });
+describe.each(['layer', 'override'] as const)('a seed of the mode %s', (mode) => {
+  // override.test.ts has the root's access keys, which an override does not withdraw
+  const applies = (path: string): boolean =>
+    mode === 'layer' || ![`${A}.accessKeys`, `${A}.accessKeys.0.id`].includes(path);
+  const ALL = Object.entries({ ...FOLLOWING, ...MATCHING }).filter(([path]) => applies(path));
   const OPTIONAL = [
     ...ALL.filter(([path, row]) => !row.isRequired && !path.includes('.grants.0.')),
     ...[`${A}.organization`, `${A}.accessKeys`, 'keys.0.replicas', 'keys.0.materials'].map(
@@ -337,7 +351,7 @@ describe('a layer', () => {
     const { first, without } = buildSeeds(path, row);
     await using home = await SeededHome.open(first);
     const revision = await home.revision();
-    expect(await home.apply(without, 'layer')).not.toMatch(/has changed|keeps|replaces/);
+    expect(await home.apply(without, mode)).not.toMatch(/has changed|keeps|replaces/);
     expect(await home.revision()).toBe(revision);
   });
 
@@ -345,7 +359,7 @@ describe('a layer', () => {
     const { first, edited } = buildSeeds(path, row);
     await using home = await SeededHome.open(first);
     const before = await home.describe();
-    const told = await home.apply(edited, 'layer');
+    const told = await home.apply(edited, mode);
     expect(await home.describe()).toEqual(await describeNew(edited));
     const isPolicy = /\.(?:policy|policies|attached|boundary|trust)$/.test(path);
     expect(told.includes('this seed replaces'), told).toBe(isPolicy);
@@ -353,7 +367,7 @@ describe('a layer', () => {
     expect(await home.describe()).toEqual(before);
   });
 
-  test.each([
+  const EMPTY: [string, object][] = [
     ['keys.0.aliases', []],
     ['keys.0.grants', []],
     ['keys.0.tags', {}],
@@ -364,13 +378,106 @@ describe('a layer', () => {
     [`${A}.users.0.tags`, {}],
     [`${A}.groups.0.attached`, []],
     [`${A}.roles.0.policies`, {}],
-  ])('with an empty %s withdraws what seeds gave', async (path, empty) => {
-    const emptied = editSeed(SEED, path, empty);
-    await using home = await SeededHome.open(SEED);
-    expect(await home.apply(emptied, 'layer')).toContain('The seed has changed');
-    expect(await home.describe()).toEqual(await describeNew(emptied));
-  });
+  ];
+
+  test.each(EMPTY.filter(([path]) => applies(path)))(
+    'with an empty %s withdraws what seeds gave',
+    async (path, empty) => {
+      const emptied = editSeed(SEED, path, empty);
+      await using home = await SeededHome.open(SEED);
+      expect(await home.apply(emptied, mode)).toContain('The seed has changed');
+      expect(await home.describe()).toEqual(await describeNew(emptied));
+    },
+  );
 });
+
+const callIam =
+  (action: Parameters<SeededHome['iam']['call']>[0], params: object): UserChange =>
+  ({ iam }) =>
+    iam.call(action, params);
+const revokeGrants: UserChange = async ({ kms }) => {
+  const { Grants } = await kms.call('ListGrants', { KeyId });
+  for (const { GrantId } of Grants) await kms.call('RevokeGrant', { KeyId, GrantId });
+};
+const ALICE = { UserName: 'alice' };
+const ALICES_KEY = { ...ALICE, AccessKeyId: 'AKIDALICE' };
+const APP = { RoleName: 'app' };
+
+type Undoing = Pick<Row, 'given'> & { readonly byUser: UserChange };
+
+/** The rows of `FOLLOWING` whose change only adds an element, and so takes no value away. */
+const ADDING = /\.(?:aliases|grants|accessKeys)\b|^buckets.0.tags$/;
+
+/** A test takes a value away. Only an override puts it back. */
+const UNDOING: Record<string, Undoing> = {
+  ...Object.fromEntries(Object.entries(FOLLOWING).filter(([path]) => !ADDING.test(path))),
+  'enabled: true': { byUser: callKms('DisableKey') },
+  'an empty description': {
+    given: { 'keys.0.description': '' },
+    byUser: callKms('UpdateKeyDescription', { Description: 'own' }),
+  },
+  'a rotation that was disabled': { byUser: callKms('DisableKeyRotation') },
+  'a removed tag': { byUser: callKms('UntagResource', { TagKeys: ['gone'] }) },
+  'a deleted alias': { byUser: ({ kms }) => kms.call('DeleteAlias', { AliasName: 'alias/first' }) },
+  'revoked grants': { byUser: revokeGrants },
+  "a replica's state": {
+    byUser: ({ kms }) => kms.call('DisableKey', { KeyId }, inRegion(ROOT, 'eu-west-1')),
+  },
+  "a bucket's removed tags": { byUser: changeBucket(() => ({ tags: [] })) },
+  "a bucket's deleted policy": { byUser: changeBucket(() => ({ policy: undefined })) },
+  "a bucket's public access": {
+    byUser: changeBucket(() => ({ publicAccessBlock: NEW_BUCKET.publicAccessBlock })),
+  },
+  'versioning: false': {
+    given: { 'buckets.0.versioning': false },
+    byUser: changeBucket(() => ({ versioning: 'Enabled' })),
+  },
+  'a deleted access key': { byUser: callIam('DeleteAccessKey', ALICES_KEY) },
+  'a deactivated access key': {
+    byUser: callIam('UpdateAccessKey', { ...ALICES_KEY, Status: 'Inactive' }),
+  },
+};
+
+/** Every seed puts these back. */
+const UNDOING_OF_IAM: Record<string, Undoing> = {
+  "a user's policy": { byUser: callIam('DeleteUserPolicy', { ...ALICE, PolicyName: 'own' }) },
+  "a user's group": { byUser: callIam('RemoveUserFromGroup', { ...ALICE, GroupName: 'first' }) },
+  "a group's attached policy": {
+    byUser: callIam('DetachGroupPolicy', { GroupName: 'staff', PolicyArn: ADMIN }),
+  },
+  "a role's boundary": { byUser: callIam('DeleteRolePermissionsBoundary', APP) },
+  "a role's trust": {
+    byUser: callIam('UpdateAssumeRolePolicy', { ...APP, PolicyDocument: trusting(OTHER_ACCOUNT) }),
+  },
+  'a managed policy': {
+    byUser: callIam('CreatePolicyVersion', {
+      PolicyArn: arn('policy/first/managed'),
+      PolicyDocument: policy('kms:Verify'),
+      SetAsDefault: true,
+    }),
+  },
+};
+
+test.each(Object.entries({ ...UNDOING, ...UNDOING_OF_IAM }))(
+  "an override undoes a test's change each time: %s",
+  async (name, row) => {
+    const first = buildFirst(row.given);
+    await using home = await SeededHome.open(first);
+    const seeded = await home.describe();
+    for (const mode of [undefined, 'layer'] as const) {
+      await row.byUser(home);
+      const changed = await home.describe();
+      expect(changed).not.toEqual(seeded);
+      await home.apply(first, mode);
+      expect(await home.describe()).toEqual(name in UNDOING ? changed : seeded);
+      await home.apply(first, 'override');
+      expect(await home.describe()).toEqual(seeded);
+    }
+    const revision = await home.revision();
+    expect(await home.apply(first, 'override')).toBe(await home.apply(first));
+    expect(await home.revision()).toBe(revision);
+  },
+);
 
 describe('nothing is deleted', () => {
   test.each(Object.entries(NAMING))('by an edit of %s', async (path, row) => {

@@ -141,7 +141,7 @@ export class SeededHome implements AsyncDisposable {
         ...omitIncidental((await kms.call('DescribeKey', { KeyId }, caller)).KeyMetadata),
         ...(await kms.call('GetKeyPolicy', { KeyId }, caller)),
         ...(await kms.call('GetKeyRotationStatus', { KeyId }, caller)),
-        ...(await kms.call('ListResourceTags', { KeyId }, caller)),
+        tags: sortByText((await kms.call('ListResourceTags', { KeyId }, caller)).Tags),
         aliases: Aliases.map(({ AliasName }) => AliasName),
         grants: sortByText(Grants.map(omitIncidental)),
       };
@@ -154,8 +154,9 @@ export class SeededHome implements AsyncDisposable {
     const { directory, keys } = this.iam;
     const listKeys = (arn: string): string[] =>
       keys.listIds(arn).map((id) => {
-        const secret = Buffer.from(keys.stored(id)?.value.secret ?? []).toString();
-        return id.startsWith('AKIA') ? 'from CreateAccessKey' : `${id} ${secret}`;
+        const { secret = [], active } = keys.stored(id)?.value ?? {};
+        const described = `${id} ${Buffer.from(secret).toString()} ${active ? 'active' : 'inactive'}`;
+        return id.startsWith('AKIA') ? 'from CreateAccessKey' : described;
       });
     const users = directory.users(ACCOUNT).map((user) => ({
       ...user,

@@ -48,6 +48,8 @@ export interface KeySeed {
   readonly unrecorded?: UnrecordedChoice | undefined;
   /** present for a key of a layer: the collections that it writes out */
   readonly layerLists?: readonly string[] | undefined;
+  /** whether it also sets the values that were changed through the API */
+  readonly isOverride?: boolean;
   /** other parameters of CreateKey */
   readonly params: Pick<
     KmsParams<'CreateKey'>,

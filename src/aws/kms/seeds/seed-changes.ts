@@ -11,7 +11,7 @@ import {
   type SeedMemory,
 } from '../../../protocol/seed-rule.js';
 import { putAlias, removeAlias } from '../actions/aliases.js';
-import { findNamesakes, isOrphaned, rewindOfNewGrant } from '../actions/grants.js';
+import { findNamesakes, rewindOfNewGrant } from '../actions/grants.js';
 import { checkPolicy, defaultPolicy } from '../actions/policies.js';
 import { requestTags } from '../actions/tags.js';
 import { requireGrantable } from '../grants/grant-terms.js';
@@ -20,8 +20,14 @@ import { changeKeyPart } from '../records/due-keys.js';
 import { addGrant, addSuccessor, removeGrant, type GrantRecord } from '../records/grant-records.js';
 import { isReplica, simulatedSeconds, type KeyRecord, type StoredKey } from '../records/records.js';
 import type { KmsContext, KmsRequest, KmsResponse } from '../requests/request.js';
-import { otherMaterial, scheduleRotation, type KeySeed } from './key-seed.js';
-import { buildGrant, laterGrantId, listSeededGrants, nameGrant } from './seed-grants.js';
+import { listMaterialIds, otherMaterial, scheduleRotation, type KeySeed } from './key-seed.js';
+import {
+  buildGrant,
+  hasNamesake,
+  laterGrantId,
+  listSeededGrants,
+  nameGrant,
+} from './seed-grants.js';
 
 /** The request that would have had the same effect, for the audit log. */
 export interface SeedCall {
@@ -33,7 +39,8 @@ export interface SeedCall {
 interface Effect {
   readonly fields?: Partial<KeyRecord>;
   readonly part?: CommitPart;
-  readonly call: SeedCall;
+  /** absent if no request of KMS has this effect */
+  readonly call?: SeedCall;
 }
 
 export interface ChangedKey {
@@ -115,16 +122,14 @@ const revokeGrant: Changer = ({ kms, key }, { element }) =>
       call: { action: 'RevokeGrant', params: { KeyId: key.arn, GrantId: grant.id } },
     }));
 
-/** As in CreateGrant, a grant that has the same name and terms makes another one unnecessary. */
 const createGrant: Changer = ({ kms, seed, key }, { element }) => {
   const terms = seed.grants.find((given) => nameGrant(given) === element);
   assert(terms, 'only a grant that the seed has is created');
   requireGrantable(key, terms);
+  if (hasNamesake(kms, key, terms)) return [];
   const times = { createdAt: simulatedSeconds(kms.clock), ...rewindOfNewGrant(kms) };
   const grant = buildGrant(kms, key, { ...terms, ...times, id: laterGrantId(key) });
-  const namesakes = findNamesakes(kms, key, grant);
-  if (namesakes.some((namesake) => !isOrphaned(kms, namesake))) return [];
-  const [orphan] = namesakes;
+  const [orphan] = findNamesakes(kms, key, grant);
   const part = orphan ? addSuccessor(orphan, grant) : addGrant(key, grant);
   return [{ part, call: describeGrant(key, grant) }];
 };
@@ -143,11 +148,18 @@ export function describeGrant({ arn }: StoredKey, grant: GrantRecord): SeedCall 
   return { action: 'CreateGrant', params, answer: { GrantId: grant.id } };
 }
 
-/** The key has the seed's material, but a seed cannot go back to an earlier one. */
-const checkMaterial: Changer = ({ seed, key, comparison: { wanted, current } }, { step }) => {
-  const isReplaced = step === 'set' && current.has('material');
-  if (!isReplaced || wanted.get('material') === key.currentMaterial) return [];
-  throw otherMaterial(seed, 'material');
+/**
+ * The key has the seed's material, which may no longer be the current one. An override undoes the
+ * rotations since a seed gave it, and keeps their materials. An edited file cannot go back.
+ */
+const changeMaterial: Changer = ({ seed, key, comparison: { memory } }, { step }) => {
+  const currentMaterial = listMaterialIds(seed).at(-1);
+  if (step === 'withdraw' || currentMaterial === key.currentMaterial) return [];
+  const last = new Map(memory.given).get('material');
+  if (last !== undefined && last !== currentMaterial) throw otherMaterial(seed, 'material');
+  if (!seed.isOverride) return [];
+  if (key.origin !== 'AWS_KMS') throw otherMaterial(seed, 'material');
+  return [{ fields: { currentMaterial } }];
 };
 
 const checkRegion: Changer = ({ key }, { step }) => {
@@ -165,7 +177,7 @@ const CHANGERS: Readonly<Record<string, Changer>> = {
   tags: changeOneTag,
   aliases: changeAlias,
   grants: (changed, change) => (change.step === 'set' ? createGrant : revokeGrant)(changed, change),
-  material: checkMaterial,
+  material: changeMaterial,
   region: checkRegion,
   // the key has all of the seed's materials, and each replica has its own seed
   materials: () => [],
@@ -199,12 +211,14 @@ export function buildKeyChange(
       effects.push({ ...effect, name: change.name });
     }
   }
-  const { rotation } = key;
-  const related = rotation === before.rotation ? [] : relatedKeys(kms.records, before);
+  const { rotation, currentMaterial } = key;
+  const isShared = rotation !== before.rotation || currentMaterial !== before.currentMaterial;
+  const related = isShared ? relatedKeys(kms.records, before) : [];
   const part = joinParts(
     changeKeyPart(before, key),
-    ...related.map((other) => changeKeyPart(other, { ...other, rotation })),
+    ...related.map((other) => changeKeyPart(other, { ...other, rotation, currentMaterial })),
     ...effects.flatMap((effect) => effect.part ?? []),
   );
-  return { part, calls: effects.map(({ call }) => call), names: effects.map(({ name }) => name) };
+  const calls = effects.flatMap(({ call }) => call ?? []);
+  return { part, calls, names: effects.map(({ name }) => name) };
 }

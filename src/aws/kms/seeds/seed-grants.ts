@@ -5,13 +5,14 @@ import type { GrantId } from '../../../core/ids.js';
 import { LIMITS } from '../../../core/limits.js';
 import { digestValue } from '../../../protocol/seed-rule.js';
 import { bindPrincipals } from '../../../auth/policies/principal-ids.js';
+import { findNamesakes, isOrphaned } from '../actions/grants.js';
 import {
   digestGrantTerms,
   type GrantRecord,
   type GrantTerms,
   type StoredGrant,
 } from '../records/grant-records.js';
-import type { KeyRecord } from '../records/records.js';
+import type { KeyRecord, StoredKey } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 
 type GrantKey = Pick<KeyRecord, 'id' | 'account' | 'region'>;
@@ -57,6 +58,10 @@ export function buildGrant(
   const principalIds = bindPrincipals(identities, listGrantPrincipals(terms));
   return { ...given, ...terms, principalIds, key: key.id, issuer: rootArn(key.account) };
 }
+
+/** As in CreateGrant, a grant that has the same name and terms makes another one unnecessary. */
+export const hasNamesake = (kms: KmsContext, key: StoredKey, terms: GrantTerms): boolean =>
+  findNamesakes(kms, key, localizeTerms(terms)).some((namesake) => !isOrphaned(kms, namesake));
 
 /** The grants that seeds have given a key, and that have not ended. */
 export function listSeededGrants({ records }: KmsContext, key: GrantKey): StoredGrant[] {

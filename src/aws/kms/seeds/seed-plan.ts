@@ -17,12 +17,14 @@ import { findSeeded, requireFreeAliases, type KeySeed } from './key-seed.js';
 import { buildKeyChange, tooMany } from './seed-changes.js';
 import { checkNewKey } from './seed-creation.js';
 import { isLeftAlone, listNewAliases, requestCreation, type AliasMove } from './seed-requests.js';
-import { compareWithSeed } from './seed-values.js';
+import { compareWithSeed, nameAlias } from './seed-values.js';
 
 export interface KeyPlan {
   readonly seed: KeySeed;
   /** whether the key needs no commit */
   readonly isSettled: boolean;
+  /** whether it, or the primary key of a new replica, is pending deletion */
+  readonly isLeftAlone?: true;
   readonly report?: SeedReport;
   readonly newAliases: readonly string[];
   readonly withdrawnAliases: readonly string[];
@@ -40,7 +42,14 @@ export function planKey(kms: KmsContext, seed: KeySeed, call: Call): KeyPlan {
   if (key) return planChanges(kms, { seed, key }, call);
   if (isLeftAlone(kms, seed, key)) {
     const report = { entry: `key/${seed.id}`, postponed: [`replicas.${seed.region}`] };
-    return { seed, isSettled: true, report, newAliases: [], withdrawnAliases: [] };
+    return {
+      seed,
+      isSettled: true,
+      isLeftAlone: true,
+      report,
+      newAliases: [],
+      withdrawnAliases: [],
+    };
   }
   checkNewKey(seed);
   return { seed, isSettled: false, newAliases: seed.aliases, withdrawnAliases: [] };
@@ -61,12 +70,13 @@ function planChanges(
   );
   if (isLeftAlone(kms, seed, key)) {
     // its state hides whether it was disabled, so `undecided` is not reliable
-    const report = { entry, postponed: listNames(changes) };
-    return { seed, isSettled: true, report, newAliases: [], withdrawnAliases };
+    const state = seed.isOverride && seed.isEnabled ? ['enabled'] : [];
+    const report = { entry, postponed: [...listNames(changes), ...state] };
+    return { seed, isSettled: true, isLeftAlone: true, report, newAliases: [], withdrawnAliases };
   }
   const newAliases = listNewAliases(changes);
   const memory = rememberFollowed(comparison, following);
-  if (isDeepStrictEqual(memory, key.seeded)) {
+  if (changes.length === 0 && isDeepStrictEqual(memory, key.seeded)) {
     return { seed, isSettled: true, report: { entry, undecided }, newAliases, withdrawnAliases };
   }
   const max = LIMITS.kms_aliases_per_key_max;
@@ -102,7 +112,7 @@ function namePolicy({ records }: KmsContext, key: StoredKey, seed: KeySeed): str
 
 const listNames = (changes: readonly SeedChange[]): string[] => changes.map(({ name }) => name);
 
-/** The aliases that a seed withdraws, which its other keys may take. */
+/** The aliases that a seed withdraws, which its other keys may take. An override takes any. */
 export class FreedAliases {
   readonly #kms: KmsContext;
   readonly #givers = new Map<string, KeySeed>();
@@ -115,12 +125,29 @@ export class FreedAliases {
   }
 
   /** @throws KeyspanConfig if another key keeps one of the plan's new aliases */
-  findMoves({ seed: to, newAliases }: KeyPlan): AliasMove[] {
-    return newAliases.flatMap((name) => {
+  findMoves(plan: KeyPlan): AliasMove[] {
+    const { seed: to, newAliases } = plan;
+    if (plan.isLeftAlone) return [];
+    return to.aliases.flatMap((name) => {
       const from = this.#givers.get(toArn(to, name));
-      if (!from) requireFreeAliases(this.#kms, to, [name]);
-      return from ? { name, from, to } : [];
+      // even if it is not new: after an override has taken an alias, both keys remember it
+      if (from) return { name, from, to };
+      return newAliases.includes(name) ? this.#planTaking(name, to) : [];
     });
+  }
+
+  #planTaking(name: string, to: KeySeed): AliasMove[] {
+    const { records } = this.#kms;
+    const alias = records.alias(to.account, to.region, name);
+    if (!alias || !to.isOverride) {
+      requireFreeAliases(this.#kms, to, [name]);
+      return [];
+    }
+    const given = new Map(records.key(to.account, to.region, alias.target)?.seeded?.given);
+    const replacedLabels = given.has(nameAlias(name)) ? [nameAlias(name)] : [];
+    return [
+      { name, to, report: { entry: nameEntry({ ...to, id: alias.target }), replacedLabels } },
+    ];
   }
 }
 

@@ -11,6 +11,7 @@ import {
   rememberFollowed,
   rememberValue,
   type SeedChange,
+  type SeedReport,
 } from '../../../protocol/seed-rule.js';
 import { parsePrincipal } from '../../../auth/principal.js';
 import { getDeclaration } from '../action-table.js';
@@ -83,7 +84,7 @@ async function followKey(
   const changes = following.changes.slice(0, COMMIT_CHANGES_MAX);
   const deferred = following.changes.slice(COMMIT_CHANGES_MAX);
   const memory = rememberFollowed(comparison, following, deferred);
-  if (isDeepStrictEqual(memory, key.seeded)) return NOTHING_DONE;
+  if (changes.length === 0 && isDeepStrictEqual(memory, key.seeded)) return NOTHING_DONE;
   requireFreeAliases(kms, seed, listNewAliases(changes));
   const { part, calls } = buildKeyChange({ kms, request, seed, key, comparison }, changes, memory);
   await kms.records.change(request.call, part);
@@ -107,30 +108,33 @@ export function requestRebinding(kms: KmsContext, bound: BoundSeed, call: Call):
   return { request: requestCreation(seed, call), run };
 }
 
-/** An alias that a seed takes from one of its keys, and gives to another. */
+/** An alias that a seed takes from one key, and gives to another. */
 export interface AliasMove {
   readonly name: string;
-  readonly from: KeySeed;
+  /** absent if an override takes it from a key that does not withdraw it */
+  readonly from?: KeySeed;
   readonly to: KeySeed;
+  readonly report?: SeedReport;
 }
 
 /** Moves the alias and the memory of it in one commit, so that the alias is never missing. */
 export function requestAliasMove(kms: KmsContext, move: AliasMove, call: Call): SeedRequest {
-  const { name, to } = move;
+  const { name, from, to } = move;
   const params = { AliasName: name, TargetKeyId: to.id };
   const done = toRelatedCall(to, { action: 'UpdateAlias', params }, call);
   const run = async (): Promise<SeedProgress> => {
     const alias = kms.records.alias(to.account, to.region, name);
     if (alias?.target === to.id) return NOTHING_DONE;
-    const [giver, taker] = [findSeeded(kms, move.from), findSeeded(kms, to)];
-    if (!giver || !taker || isPendingDeletion(taker) || alias?.target !== giver.id) {
+    const [giver, taker] = [from && findSeeded(kms, from), findSeeded(kms, to)];
+    if (!alias || !taker || isPendingDeletion(taker) || (from && alias.target !== giver?.id)) {
       throw cannotFollow('aliases', `Another request has changed ${name} or its keys.`);
     }
     const remember = (key: StoredKey, value: string | undefined) => {
       const seeded = key.seeded && rememberValue(key.seeded, nameAlias(name), value);
       return changeKeyPart(key, { ...key, seeded });
     };
-    const memories = [remember(giver, undefined), remember(taker, PRESENT)];
+    // any other key remembers the alias, as after UpdateAlias, so that its seed is not refused
+    const memories = [...(giver ? [remember(giver, undefined)] : []), remember(taker, PRESENT)];
     await kms.records.change(call, joinParts(retargetAlias(kms, alias, taker), ...memories));
     kms.records.settleKey(to);
     return { calls: [done] };

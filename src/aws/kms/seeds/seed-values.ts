@@ -22,7 +22,7 @@ import type { GrantTerms } from '../records/grant-records.js';
 import type { StoredKey, Tag } from '../records/records.js';
 import type { KmsContext } from '../requests/request.js';
 import { listMaterialIds, otherMaterial, type KeySeed } from './key-seed.js';
-import { listSeededGrants, nameGrant } from './seed-grants.js';
+import { hasNamesake, listSeededGrants, nameGrant } from './seed-grants.js';
 
 /** What a seed and a stored key have in common. */
 interface Settings {
@@ -56,7 +56,8 @@ function listSettings({ account, primaryRegion }: KeySeed, settings: Settings): 
 
 /**
  * The fields that a key's record cannot be compared with, because rotations and changes of the
- * primary region move on from them. The key counts as having what a seed last gave.
+ * primary region move on from them. The key counts as having what a seed last gave. Only an
+ * override looks at its current material.
  */
 const HISTORY = new Set(['NextKeyRotation', 'region', 'replicas', 'material', 'materials']);
 
@@ -84,6 +85,10 @@ function listCurrent(
   seed: KeySeed,
   { key, last }: { readonly key: StoredKey; readonly last: Iterable<NamedValue> },
 ): SeedValues {
+  // without these, an override would try to create them again in each commit
+  const namesakes = seed.isOverride
+    ? seed.grants.filter((terms) => hasNamesake(kms, key, terms))
+    : [];
   const settings = listSettings(seed, {
     description: key.description,
     // most keys have this one, which then needs no digest
@@ -92,10 +97,12 @@ function listCurrent(
     rotationDays: key.rotation?.periodDays,
     tags: key.tags,
     aliases: seed.hasSeparateAliases ? [] : kms.records.findAliases(key).map(({ name }) => name),
-    grants: listSeededGrants(kms, key),
+    grants: [...listSeededGrants(kms, key), ...namesakes],
   });
   if (seed.primaryRegion !== undefined) return toValues(settings);
-  return toValues([...settings, ...[...last].filter(([name]) => isHistory(name))]);
+  const history = [...last].filter(([name]) => isHistory(name));
+  const material: NamedValue[] = seed.isOverride ? [['material', key.currentMaterial]] : [];
+  return toValues([...settings, ...history, ...material]);
 }
 
 const isHistory = (name: string): boolean => HISTORY.has(splitName(name).field);
@@ -108,7 +115,8 @@ export function compareWithSeed(kms: KmsContext, key: StoredKey, seed: KeySeed):
   const wanted = listWanted(seed, materials);
   const current = listCurrent(kms, seed, { key, last: key.seeded?.given ?? wanted });
   const memory = key.seeded ?? migrateMemory(key, wanted, current);
-  return { memory, wanted, current, unrecorded: seed.unrecorded, layerLists: seed.layerLists };
+  const { unrecorded, layerLists, isOverride } = seed;
+  return { memory, wanted, current, unrecorded, layerLists, isOverride };
 }
 
 /** Versions 6 and 7 of a key's record remember the seed's policy, and nothing else. */
