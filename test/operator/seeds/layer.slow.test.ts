@@ -95,7 +95,8 @@ test.each(Object.entries(REPEATS))(
   'the same seed after PutKeyPolicy: %s',
   MANY_STEPS,
   async (_way, [outer, script, isUndone]) => {
-    const lifting = `keyspan call PutKeyPolicy '${JSON.stringify({ KeyId: KEY_ID, Policy: JSON.stringify(toPolicy([ALLOW])) })}'`;
+    const params = { KeyId: KEY_ID, Policy: JSON.stringify(toPolicy([ALLOW])) };
+    const lifting = `keyspan call PutKeyPolicy '${JSON.stringify(params)}'`;
     const seed = { keys: [{ id: KEY_ID, aliases: ['app'], policy: DENYING }] };
     const steps = `echo '${JSON.stringify(seed)}' > deny.json; seed=deny.json
 ${script}; ${lifting}; sh job; ${script}`;

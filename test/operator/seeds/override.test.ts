@@ -1,4 +1,4 @@
-// seed-fields.test.ts has an override's rule for each field.
+// An override's special cases. override-fields.test.ts has its rule for each field.
 import { describe, expect, test } from 'vitest';
 import { SeededHome } from '../../support/aws/seeded-home.js';
 import { ACCOUNT, inRegion, OTHER_ACCOUNT, ROOT } from '../../support/kms/kms-fixture.js';

@@ -1,191 +1,20 @@
-// Every field of the seed's schema has a row here. Those of tokens need a daemon.
+// Every field of the seed's schema has a row here, or in `FOLLOWING`. Tokens need a daemon.
 import { describe, expect, test } from 'vitest';
-import { NEW_BUCKET } from '../../../src/aws/s3/records/buckets.js';
 import { editSeed, listSeedFields, SeededHome } from '../../support/aws/seeded-home.js';
-import {
-  ACCOUNT,
-  allow,
-  inRegion,
-  makePolicy,
-  OTHER_ACCOUNT,
-  ROOT,
-} from '../../support/kms/kms-fixture.js';
+import { OTHER_ACCOUNT } from '../../support/kms/kms-fixture.js';
 import { policy, trusting } from '../../support/aws/principals-fixture.js';
+import {
+  A,
+  buildFirst,
+  FOLLOWING,
+  KeyId,
+  material,
+  SEED,
+  type Row,
+  type UserChange,
+} from '../../support/aws/seed-rows.js';
 
-const KeyId = 'mrk-1234abcd12ab34cd56ef1234567890ab';
-const arn = (resource: string): string => `arn:aws:iam::${ACCOUNT}:${resource}`;
-const material = (byte: number): string => Buffer.alloc(32, byte).toString('base64');
-const keyPolicy = (Sid: string): string => makePolicy({ ...allow(arn('root')), Sid });
-const bucketPolicy = (AWS: string): string =>
-  makePolicy({ ...allow(AWS, 's3:GetObject'), Resource: 'arn:aws:s3:::letters/*' });
-const ADMIN = 'arn:aws:iam::aws:policy/AdministratorAccess';
 const READ_ONLY = 'arn:aws:iam::aws:policy/ReadOnlyAccess';
-
-const GROUP = { path: '/first/', policies: { own: policy('kms:Sign') }, attached: [ADMIN] };
-const PRINCIPAL = { ...GROUP, tags: { team: 'first' }, boundary: ADMIN };
-const GRANT = { grantee: arn('user/carol'), operations: ['Decrypt'] };
-
-const SEED = {
-  accounts: {
-    [ACCOUNT]: {
-      organization: 'o-a1b2c3d4e5',
-      accessKeys: [{ id: 'AKIDROOT', secret: 'first' }],
-      policies: [
-        { name: 'managed', path: '/first/', tags: { team: 'first' }, policy: policy('kms:Sign') },
-      ],
-      groups: [{ name: 'staff', ...GROUP }, { name: 'first' }, { name: 'second' }],
-      users: [
-        {
-          name: 'alice',
-          ...PRINCIPAL,
-          groups: ['first'],
-          accessKeys: [{ id: 'AKIDALICE', secret: 'first' }],
-        },
-      ],
-      roles: [
-        {
-          name: 'app',
-          ...PRINCIPAL,
-          trust: trusting(ACCOUNT),
-          description: 'first',
-          maxSessionSeconds: 4_000,
-        },
-      ],
-    },
-  },
-  keys: [
-    {
-      id: KeyId,
-      replicas: ['eu-west-1'],
-      material: material(1),
-      materials: [material(2)],
-      description: 'first',
-      enabled: true,
-      rotation: 100,
-      policy: keyPolicy('First'),
-      tags: { team: 'first', gone: '' },
-      aliases: ['first'],
-      grants: [
-        {
-          ...GRANT,
-          name: 'first',
-          retiring: arn('root'),
-          encryptionContextSubset: { to: 'first' },
-        },
-        { ...GRANT, encryptionContextEquals: { to: 'first' } },
-      ],
-    },
-  ],
-  buckets: [
-    {
-      name: 'letters',
-      kmsKey: 'first',
-      bucketKey: true,
-      allowSseC: true,
-      versioning: true,
-      policy: bucketPolicy('*'),
-      tags: { team: 'first', gone: '' },
-    },
-  ],
-};
-
-interface Row {
-  /** the value of the edited file */
-  readonly next: unknown;
-  /** changes of `SEED` that the row starts from */
-  readonly given?: Readonly<Record<string, unknown>>;
-  /** where to edit, if not at the field's own path */
-  readonly at?: string;
-  readonly isRequired?: true;
-}
-
-type UserChange = (home: SeededHome) => Promise<unknown>;
-
-const callKms =
-  (action: Parameters<SeededHome['kms']['call']>[0], params: object = {}): UserChange =>
-  (home) =>
-    home.kms.call(action, { KeyId, ...params });
-const changeBucket =
-  (change: Parameters<SeededHome['changeBucket']>[1]): UserChange =>
-  (home) =>
-    home.changeBucket('letters', change);
-const changeEncryption = (fields: object): UserChange =>
-  changeBucket(({ encryption }) => ({ encryption: { ...encryption, ...fields } }));
-
-const A = `accounts.${ACCOUNT}`;
-const OWN_TAG = { key: 'own', value: '' };
-const addGrant = callKms('CreateGrant', {
-  GranteePrincipal: GRANT.grantee,
-  Operations: ['Decrypt'],
-});
-const addAccessKey: UserChange = ({ iam }) => iam.call('CreateAccessKey', { UserName: 'alice' });
-
-/** An edit takes effect, and what the user has done stays. */
-const FOLLOWING: Record<string, Row & { readonly byUser: UserChange }> = {
-  'keys.0.description': {
-    next: 'second',
-    byUser: callKms('UpdateKeyDescription', { Description: 'own' }),
-  },
-  'keys.0.enabled': {
-    given: { 'keys.0.enabled': false },
-    next: true,
-    byUser: callKms('EnableKey'),
-  },
-  'keys.0.rotation': {
-    next: 200,
-    byUser: callKms('EnableKeyRotation', { RotationPeriodInDays: 300 }),
-  },
-  'keys.0.policy': {
-    next: keyPolicy('Second'),
-    byUser: callKms('PutKeyPolicy', { Policy: keyPolicy('Own') }),
-  },
-  'keys.0.tags': {
-    next: { team: 'second', added: '' },
-    byUser: callKms('TagResource', { Tags: [{ TagKey: 'team', TagValue: 'own' }] }),
-  },
-  'keys.0.aliases': {
-    next: ['second'],
-    byUser: ({ kms }) => kms.call('CreateAlias', { AliasName: 'alias/own', TargetKeyId: KeyId }),
-  },
-  'keys.0.grants': { next: [GRANT], byUser: addGrant },
-  'keys.0.grants.0.name': { next: 'second', byUser: addGrant },
-  'keys.0.grants.0.grantee': { next: arn('root'), isRequired: true, byUser: addGrant },
-  'keys.0.grants.0.retiring': { next: GRANT.grantee, byUser: addGrant },
-  'keys.0.grants.0.operations': { next: ['Encrypt'], isRequired: true, byUser: addGrant },
-  'keys.0.grants.0.encryptionContextSubset': { next: { to: 'second' }, byUser: addGrant },
-  'keys.0.grants.0.encryptionContextEquals': {
-    at: 'keys.0.grants.1.encryptionContextEquals',
-    next: { to: 'second' },
-    byUser: addGrant,
-  },
-  'buckets.0.kmsKey': {
-    next: 'second',
-    byUser: changeEncryption({ algorithm: 'aws:kms', keyId: 'alias/own' }),
-  },
-  'buckets.0.bucketKey': { next: false, byUser: changeEncryption({ bucketKey: false }) },
-  'buckets.0.allowSseC': { next: false, byUser: changeEncryption({ blocksCustomerKeys: true }) },
-  'buckets.0.versioning': {
-    next: false,
-    byUser: changeBucket(() => ({ versioning: 'Suspended' })),
-  },
-  'buckets.0.policy': {
-    next: bucketPolicy(arn('root')),
-    byUser: changeBucket(() => ({
-      policy: bucketPolicy('*').replace('Get', 'Put'),
-      publicAccessBlock: undefined,
-    })),
-  },
-  'buckets.0.tags': {
-    next: { team: 'second', added: '' },
-    byUser: changeBucket(({ tags }) => ({ tags: [...tags, OWN_TAG] })),
-  },
-  [`${A}.users.0.accessKeys`]: {
-    next: [{ id: 'AKIDSECOND', secret: 'second' }],
-    byUser: addAccessKey,
-  },
-  [`${A}.users.0.accessKeys.0.id`]: { next: 'AKIDSECOND', isRequired: true, byUser: addAccessKey },
-  [`${A}.users.0.accessKeys.0.secret`]: { next: 'second', isRequired: true, byUser: addAccessKey },
-};
 
 const within = (entry: string, rows: Record<string, Row>): Record<string, Row> =>
   Object.fromEntries(Object.entries(rows).map(([field, row]) => [`${A}.${entry}.0.${field}`, row]));
@@ -262,9 +91,6 @@ const LISTS = [
 ];
 /** following.test.ts and changed-seeds.slow.test.ts test these. */
 const ELSEWHERE = ['unrecorded', 'tokens'];
-
-const buildFirst = (given: Row['given'] = {}): object =>
-  Object.entries(given).reduce<object>((seed, edit) => editSeed(seed, ...edit), SEED);
 
 function buildSeeds(path: string, { given, at = path, next }: Row) {
   const first = buildFirst(given);
@@ -390,94 +216,6 @@ describe.each(['layer', 'override'] as const)('a seed of the mode %s', (mode) =>
     },
   );
 });
-
-const callIam =
-  (action: Parameters<SeededHome['iam']['call']>[0], params: object): UserChange =>
-  ({ iam }) =>
-    iam.call(action, params);
-const revokeGrants: UserChange = async ({ kms }) => {
-  const { Grants } = await kms.call('ListGrants', { KeyId });
-  for (const { GrantId } of Grants) await kms.call('RevokeGrant', { KeyId, GrantId });
-};
-const ALICE = { UserName: 'alice' };
-const ALICES_KEY = { ...ALICE, AccessKeyId: 'AKIDALICE' };
-const APP = { RoleName: 'app' };
-
-type Undoing = Pick<Row, 'given'> & { readonly byUser: UserChange };
-
-/** The rows of `FOLLOWING` whose change only adds an element, and so takes no value away. */
-const ADDING = /\.(?:aliases|grants|accessKeys)\b|^buckets.0.tags$/;
-
-/** A test takes a value away. Only an override puts it back. */
-const UNDOING: Record<string, Undoing> = {
-  ...Object.fromEntries(Object.entries(FOLLOWING).filter(([path]) => !ADDING.test(path))),
-  'enabled: true': { byUser: callKms('DisableKey') },
-  'an empty description': {
-    given: { 'keys.0.description': '' },
-    byUser: callKms('UpdateKeyDescription', { Description: 'own' }),
-  },
-  'a rotation that was disabled': { byUser: callKms('DisableKeyRotation') },
-  'a removed tag': { byUser: callKms('UntagResource', { TagKeys: ['gone'] }) },
-  'a deleted alias': { byUser: ({ kms }) => kms.call('DeleteAlias', { AliasName: 'alias/first' }) },
-  'revoked grants': { byUser: revokeGrants },
-  "a replica's state": {
-    byUser: ({ kms }) => kms.call('DisableKey', { KeyId }, inRegion(ROOT, 'eu-west-1')),
-  },
-  "a bucket's removed tags": { byUser: changeBucket(() => ({ tags: [] })) },
-  "a bucket's deleted policy": { byUser: changeBucket(() => ({ policy: undefined })) },
-  "a bucket's public access": {
-    byUser: changeBucket(() => ({ publicAccessBlock: NEW_BUCKET.publicAccessBlock })),
-  },
-  'versioning: false': {
-    given: { 'buckets.0.versioning': false },
-    byUser: changeBucket(() => ({ versioning: 'Enabled' })),
-  },
-  'a deleted access key': { byUser: callIam('DeleteAccessKey', ALICES_KEY) },
-  'a deactivated access key': {
-    byUser: callIam('UpdateAccessKey', { ...ALICES_KEY, Status: 'Inactive' }),
-  },
-};
-
-/** Every seed puts these back. */
-const UNDOING_OF_IAM: Record<string, Undoing> = {
-  "a user's policy": { byUser: callIam('DeleteUserPolicy', { ...ALICE, PolicyName: 'own' }) },
-  "a user's group": { byUser: callIam('RemoveUserFromGroup', { ...ALICE, GroupName: 'first' }) },
-  "a group's attached policy": {
-    byUser: callIam('DetachGroupPolicy', { GroupName: 'staff', PolicyArn: ADMIN }),
-  },
-  "a role's boundary": { byUser: callIam('DeleteRolePermissionsBoundary', APP) },
-  "a role's trust": {
-    byUser: callIam('UpdateAssumeRolePolicy', { ...APP, PolicyDocument: trusting(OTHER_ACCOUNT) }),
-  },
-  'a managed policy': {
-    byUser: callIam('CreatePolicyVersion', {
-      PolicyArn: arn('policy/first/managed'),
-      PolicyDocument: policy('kms:Verify'),
-      SetAsDefault: true,
-    }),
-  },
-};
-
-test.each(Object.entries({ ...UNDOING, ...UNDOING_OF_IAM }))(
-  "an override undoes a test's change each time: %s",
-  async (name, row) => {
-    const first = buildFirst(row.given);
-    await using home = await SeededHome.open(first);
-    const seeded = await home.describe();
-    for (const mode of [undefined, 'layer'] as const) {
-      await row.byUser(home);
-      const changed = await home.describe();
-      expect(changed).not.toEqual(seeded);
-      await home.apply(first, mode);
-      expect(await home.describe()).toEqual(name in UNDOING ? changed : seeded);
-      await home.apply(first, 'override');
-      expect(await home.describe()).toEqual(seeded);
-    }
-    const revision = await home.revision();
-    expect(await home.apply(first, 'override')).toBe(await home.apply(first));
-    expect(await home.revision()).toBe(revision);
-  },
-);
 
 describe('nothing is deleted', () => {
   test.each(Object.entries(NAMING))('by an edit of %s', async (path, row) => {

@@ -155,7 +155,7 @@ export class SeededHome implements AsyncDisposable {
     const listKeys = (arn: string): string[] =>
       keys.listIds(arn).map((id) => {
         const { secret = [], active } = keys.stored(id)?.value ?? {};
-        const described = `${id} ${Buffer.from(secret).toString()} ${active ? 'active' : 'inactive'}`;
+        const described = `${id} ${Buffer.from(secret).toString()}, active: ${active}`;
         return id.startsWith('AKIA') ? 'from CreateAccessKey' : described;
       });
     const users = directory.users(ACCOUNT).map((user) => ({
