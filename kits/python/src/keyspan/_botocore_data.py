@@ -13,6 +13,8 @@ import sys
 from collections.abc import Callable, Hashable, Iterator
 from typing import Any
 
+from keyspan._user_endpoints import watch_session
+
 _loaded: dict[Hashable, Callable[[], Any]] = {}
 
 
@@ -24,8 +26,8 @@ def share_botocore_data() -> Iterator[None]:
         # Without these names, each session loads its own data.
         with contextlib.suppress(AttributeError):
             unregister = botocore.unregister_initializer
-            # An earlier initializer is either ours, or may set up a loader that must stay.
-            if not botocore._INITIALIZERS:
+            # Any other initializer is either this one, or may set up a loader that must stay.
+            if all(initializer is watch_session for initializer in botocore._INITIALIZERS):
                 botocore.register_initializer(_prepare_session)
                 ending.callback(unregister, _prepare_session)
         yield

@@ -13,11 +13,14 @@ from keyspan._chosen_tests import ChosenTests, read_chosen_tests
 from keyspan._engine import Engine
 from keyspan._outcome import Outcome
 from keyspan._phases import Phases
+from keyspan._user_endpoints import GUARD, watch_new_clients
 
 _PATH_OPTIONS = ("--module", "--reports", "--seed")
 _SETTINGS_FILE = "keyspan.config.yaml"
 # a conftest.py may call keyspan.start before pytest is configured
 _PHASES = Phases()
+# it may create clients too
+watch_new_clients()
 
 
 def _read_options(config: pytest.Config) -> list[str]:
@@ -87,6 +90,7 @@ class _Run:
             self._ending.close()
         finally:
             self._ending.enter_context(installation.root.environment())
+            self._ending.enter_context(GUARD.protect(installation.aws["endpoint_url"]))
         self.test = installation._begin(name=self._name, continues=continues)
         self._ending.callback(self._end, self.test)
         return self.test
@@ -108,6 +112,9 @@ class _Run:
                 return f"{self._refused}\n{self.test.refusals()}".strip()
         return self._refused
 
+    def _list_reasons(self) -> str:
+        return f"{GUARD.take_failure()}\n{self._list_refusals()}".strip()
+
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         self._name, self._refused = item.nodeid, ""
         self._outcome, self._idle_faults = Outcome(), ""
@@ -123,18 +130,25 @@ class _Run:
                 # its teardown follows some later test, and needs Keyspan without that test's faults
                 request.addfinalizer(lambda: self.begin(self.start(), continues=bool(self.test)))
 
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self) -> Generator[None]:
+        yield
+        # the program may have caught the error
+        if stopped := GUARD.take_failure():
+            pytest.fail(stopped, pytrace=False)
+
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_teardown(self) -> None:
         self._ending.close()
-        if self._idle_faults:
-            pytest.fail(self._idle_faults, pytrace=False)
+        if failure := GUARD.take_failure() or self._idle_faults:
+            pytest.fail(failure, pytrace=False)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, call: pytest.CallInfo[Any]) -> Generator[None, Any, Any]:
         report = yield
         self._outcome.add(report, call)
-        if report.failed and (refusals := self._list_refusals()):
-            report.sections.append(("Keyspan", refusals))
+        if report.failed and (reasons := self._list_reasons()):
+            report.sections.append(("Keyspan", reasons))
             # JUnit reports and --show-capture=no leave out the report's sections
             if hasattr(report.longrepr, "addsection"):
                 report.longrepr.addsection(*report.sections.pop())
