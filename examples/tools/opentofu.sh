@@ -1,8 +1,13 @@
 #!/usr/bin/env bash
 # Encrypts OpenTofu's state with a KMS key in Keyspan.
-# Run it in an empty folder, after `keyspan up --detach`. It needs jq.
+# Run it after `keyspan up --detach`. It needs jq, and works in a new folder, `encrypted-state`.
 set -euo pipefail -o noclobber
 eval "$(keyspan env)"
+
+# These may name your own state or backend.
+unset TF_DATA_DIR TF_WORKSPACE "${!TF_CLI_ARGS_@}"
+mkdir encrypted-state
+cd encrypted-state
 
 KEY=$(keyspan key create --json | jq -r .arn)
 cat > main.tf <<END

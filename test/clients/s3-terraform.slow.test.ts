@@ -1,5 +1,6 @@
 // @module-tag long
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
@@ -99,16 +100,25 @@ test(
     const { s3, daemon } = scene;
     const shell = await OfflineShell.open({ prefix, home: daemon.home.root });
     const printed = readFileSync(packageFile('examples/tools/bucket.tf'), 'utf8');
-    shell.write('main.tf', printed + COMPANIONS);
+    mkdirSync(join(shell.folder, 'letters'));
+    shell.write('letters/main.tf', printed + COMPANIONS);
+    // the recipe starts in a folder that has the user's own configuration and state
+    const ownState = '{"version": 4, "serial": 1, "lineage": "own"}';
+    shell.write('main.tf', 'resource "aws_kms_key" "own" {}');
+    shell.write('terraform.tfstate', ownState);
     const [key, variables] = [await scene.key(), await awsEnvironment(daemon)];
-    const [apply = ''] = blocksByHeading(PAGE, 'bash').get(HEADING) ?? [];
+    const [recipe = ''] = blocksByHeading(PAGE, 'bash').get(HEADING) ?? [];
     // the provider would inherit the recipe's variable if Terraform started it
-    const setup = `eval "$(keyspan env)"; export ${apply.replace(' terraform apply', '')}`;
+    const setup = `eval "$(keyspan env)"; export ${/HTTP_PROXY=\S+/.exec(recipe)?.[0]}`;
     const env = { ...variables, ...(await startProvider(shell, prefix, setup)) };
 
-    await shell.run(`terraform init -backend-config=kms_key_id=${key}`, env);
-    await shell.run(`${apply} -auto-approve`, env);
-    await shell.run('terraform plan -detailed-exitcode', env);
+    await shell.run(recipe, {
+      ...env,
+      TF_CLI_ARGS_init: `-backend-config=kms_key_id=${key}`,
+      TF_CLI_ARGS_apply: '-auto-approve',
+    });
+    await shell.run('terraform -chdir=letters plan -detailed-exitcode', env);
+    expect(await shell.run('cat terraform.tfstate')).toBe(ownState);
 
     const state = s3.getObject({ Bucket: 'state', Key: 'terraform.tfstate' });
     expect(await state).toMatchObject(withKms(key));
@@ -124,7 +134,7 @@ test(
       'ListTagsForResource',
     );
 
-    await shell.run('terraform destroy -auto-approve -refresh=false', env);
+    await shell.run('terraform -chdir=letters destroy -auto-approve -refresh=false', env);
     expect((await s3.listBuckets()).Buckets?.map(({ Name }) => Name)).toEqual(['state']);
   },
 );

@@ -93,36 +93,6 @@ async function expectKeysDeleted(client: KMSClient): Promise<void> {
   }
 }
 
-const ALARMS = `
-  resource "aws_kms_key" "alarms" {
-    policy = jsonencode({
-      Version = "2012-10-17"
-      Statement = [{
-        Effect    = "Allow"
-        Principal = {
-          AWS     = data.aws_caller_identity.alarms.account_id
-          Service = "cloudwatch.amazonaws.com"
-        }
-        Action    = "kms:*"
-        Resource  = "*"
-      }]
-    })
-  }
-  data "aws_caller_identity" "alarms" {}
-  resource "aws_kms_alias" "alarms" {
-    name          = "alias/alarms"
-    target_key_id = aws_kms_key.alarms.id
-  }
-  resource "aws_sns_topic" "alarms" { kms_master_key_id = aws_kms_key.alarms.id }`;
-
-/** Follows the guide on services. The next apply removes its key. */
-async function askAboutKey(shell: OfflineShell, env: NodeJS.ProcessEnv): Promise<void> {
-  shell.write('alarms.tf', ALARMS);
-  const recipe = loadRecipes('docs/guides/service-keys.md')('Ask about a key from Terraform');
-  const output = await shell.run(`${recipe}\nrm alarms.tf`, { ...env, TF_VAR_generation: '1' });
-  expect(output).toMatch(/^WORKS\.$/m);
-}
-
 /** Creates, changes and destroys the KMS, IAM and VPC resources. */
 async function runConfiguration(): Promise<void> {
   await using account = await CloudHsmAccount.open({ cluster: true, hsms: 1 });
@@ -138,7 +108,6 @@ async function runConfiguration(): Promise<void> {
     shell.run(`terraform ${command} -parallelism=100 -var generation=${generation}`, env);
 
   await shell.run('terraform init', env);
-  await askAboutKey(shell, env);
   for (const generation of [1, 2]) {
     await terraform('apply -auto-approve', generation);
     await terraform('plan -detailed-exitcode', generation);

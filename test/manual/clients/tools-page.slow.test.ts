@@ -40,10 +40,12 @@ test('sops encrypts a file and decrypts it', async () => {
   expect(await shell.run('cat secrets.yaml')).toMatch(/^password: ENC\[/);
 });
 
-test('OpenTofu reads the state that it encrypted', async () => {
-  const { shell, output } = await runRecipe(example('opentofu'));
+test("OpenTofu reads the state that it encrypted, and leaves the folder's own alone", async () => {
+  const ownState = `echo '{"version": 4, "serial": 1, "lineage": "own"}' | tee saved > terraform.tfstate`;
+  const { shell, output } = await runRecipe(`${ownState}\n${example('opentofu')}`);
+  await shell.run('cmp saved terraform.tfstate');
   expect(output).toMatch(/^"swordfish"$/m);
-  const state = await shell.run('cat terraform.tfstate');
+  const state = await shell.run('cat encrypted-state/terraform.tfstate');
   expect(state).toContain('encrypted_data');
   expect(state).not.toContain('swordfish');
 });

@@ -180,7 +180,7 @@ export const CLIENTS: readonly [Client, ...Client[]] = [
   {
     id: 'terraform',
     title: 'Terraform',
-    summary: 'Creates a KMS key with the AWS provider.',
+    summary: 'Creates a KMS key with the AWS provider. Use an empty folder, which has no state.',
     write: terraform,
   },
   {

@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# Runs Terraform against Keyspan, and leaves your state and your backend alone.
+# Run it in your configuration's folder, after `keyspan up --detach`: bash terraform.sh apply
+set -euo pipefail
+variables=$(keyspan env)
+eval "$variables"
+
+# These may name your state or your backend.
+unset TF_WORKSPACE "${!TF_CLI_ARGS@}"
+export TF_DATA_DIR=$PWD/.terraform/keyspan
+
+# The copy lies beside this folder, so that a path such as ../modules still works.
+copy=$(mktemp -d "$(cd -P .. && pwd)/.keyspan-XXXXXX")
+trap 'rm -rf "$copy"' EXIT
+tar -cf - --exclude .git --exclude .terraform --exclude '*.tfstate*' . | tar -xf - -C "$copy"
+cd "$copy"
+
+# Terraform merges override files in the order of their names.
+cat > zz_keyspan_override.tf <<END
+terraform {
+  backend "local" { path = "$TF_DATA_DIR/keyspan.tfstate" }
+}
+provider "aws" {
+  region     = "$AWS_REGION"
+  access_key = "$AWS_ACCESS_KEY_ID"
+  secret_key = "$AWS_SECRET_ACCESS_KEY"
+  endpoints {}
+}
+END
+terraform init -input=false -reconfigure > /dev/null
+
+# The host name of S3 Control resolves only through Keyspan.
+[[ $AWS_ENDPOINT_URL = https:* ]] || export HTTP_PROXY=$AWS_ENDPOINT_URL
+terraform "$@"
