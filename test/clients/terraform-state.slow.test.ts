@@ -62,8 +62,8 @@ const STATE = JSON.stringify({
   ],
 });
 
-const LIST_FILES =
-  'find app names states -path app/.terraform/keyspan -prune -o -type f -exec sha256sum {} + | sort';
+const LIST_FILES = `find app names states -path app/.terraform/keyspan -prune \\
+  -o -type f -exec sha256sum {} + | sort`;
 
 /** Stands for both the user's backend and the user's AWS account. */
 async function startOwnServer(): Promise<{ url: string; requests: string[] }> {

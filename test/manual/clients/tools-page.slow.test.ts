@@ -41,7 +41,7 @@ test('sops encrypts a file and decrypts it', async () => {
 });
 
 test("OpenTofu reads the state that it encrypted, and leaves the folder's own alone", async () => {
-  const ownState = `echo '{"version": 4, "serial": 1, "lineage": "own"}' | tee saved > terraform.tfstate`;
+  const ownState = `echo '{"version": 4, "lineage": "own"}' | tee saved > terraform.tfstate`;
   const { shell, output } = await runRecipe(`${ownState}\n${example('opentofu')}`);
   await shell.run('cmp saved terraform.tfstate');
   expect(output).toMatch(/^"swordfish"$/m);
