@@ -5,6 +5,7 @@ import { citeMechanism } from '../../protocol/rules/vendor-mechanisms.js';
 import type { P11CallName } from '../../protocol/p11/calls.js';
 import { blockBytes, type MechanismInfo } from '../../protocol/p11/mechanism-table.js';
 import type { MechanismUse } from '../../protocol/p11/mechanism-uses.js';
+import type { IvLosingClient } from '../lost-iv.js';
 import { explainMissingKdf } from '../server/operations/parameters.js';
 
 /** Advice that a program can follow with any library. */
@@ -72,6 +73,15 @@ export function adviseOnUse({ family }: MechanismInfo, use: MechanismUse): Detai
   if (use === 'DERIVE') return family === 'ec' ? cloudHsmOnly(`Use ${ECDH}.`) : USE_KDF;
   return {};
 }
+
+const WITHOUT_SERVER = cloudHsmOnly(
+  'Load the PKCS #11 library in the program itself. After encrypting, read the IV that has ' +
+    'replaced the 12 zero bytes, and store it with the ciphertext.',
+);
+
+/** The rule's own advice is for Java. */
+export const adviseOnLostIv = (client: IvLosingClient): Detail =>
+  client === "p11-kit's server" ? WITHOUT_SERVER : {};
 
 const OAEP_PARAMETER = 'CKM_SHA256, CKG_MGF1_SHA256 and no label';
 const GCM_LIMITS = 'and a tag of 128 bits. If the additional data is too long, pass its hash';

@@ -3,12 +3,14 @@ import { CKA, CKO } from '../../core/pkcs11.js';
 import { RuleSet, type Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { hasFlag, isKeyClass, type FlagName } from '../../protocol/hsm/objects.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
+import { hasNote } from '../../protocol/p11/call-notes.js';
 import { CALLS_WITHOUT_SESSION, type P11CallName } from '../../protocol/p11/calls.js';
 import type { MechanismInfo, Profile } from '../../protocol/p11/mechanism-table.js';
 import { MECHANISM_USES, type MechanismUse } from '../../protocol/p11/mechanism-uses.js';
 import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
 import { P11Failure } from '../failure.js';
+import { findIvLosingClient } from '../lost-iv.js';
 import { JCE_CALLS } from '../server/calls/jce-calls.js';
 import { findClient } from '../server/cloudhsm/refusal.js';
 import { Template } from '../server/template.js';
@@ -185,8 +187,14 @@ export class ApplicationCheck {
     const mechanism = request.args[1] as P11Mechanism | null;
     // skip a C_WrapKey that only queries the length, because the real call follows
     if (!mechanism || (call === 'C_WrapKey' && typeof result.values?.[0] === 'number')) return [];
-    const { rules } = this;
-    const { info, breaches } = checkMechanism({ ...mechanism, use, rules, profile: this.#profile });
+    const { info, breaches } = checkMechanism({
+      ...mechanism,
+      use,
+      rules: this.rules,
+      profile: this.#profile,
+      ivLosingClient: findIvLosingClient(finished.application, request),
+      hasGeneratedIv: hasNote(request.notes, 'GENERATED_IV'),
+    });
     if (result.values) this.#operations.start(call, finished, info);
     const { objects = [], effect } = RELAYED_CALLS[call] ?? {};
     // the first is the key of the mechanism, and the second the key that it wraps

@@ -6,6 +6,7 @@ import type { P11Mechanism } from '../../protocol/p11/mechanism.js';
 import type { MechanismUse } from '../../protocol/p11/mechanism-uses.js';
 import { nameMechanism } from '../../protocol/p11/names.js';
 import { P11Failure } from '../failure.js';
+import type { IvLosingClient } from '../lost-iv.js';
 import { FIPS_USE_DETECTORS } from '../server/cloudhsm/fips-rules.js';
 import { MECHANISM_DETECTORS } from '../server/cloudhsm/mechanism-rules.js';
 import { requireMechanismFlag } from '../server/operations/key-use.js';
@@ -16,7 +17,7 @@ import {
   listCounterWidths,
 } from '../server/operations/parameters.js';
 import { IV_BYTES } from '../server/token-view.js';
-import { adviseOnMechanism, adviseOnParameter, adviseOnUse } from './advice.js';
+import { adviseOnLostIv, adviseOnMechanism, adviseOnParameter, adviseOnUse } from './advice.js';
 import { attempt, explainFailure } from './attempt.js';
 
 interface MechanismCall extends P11Mechanism {
@@ -24,6 +25,9 @@ interface MechanismCall extends P11Mechanism {
   readonly rules: RuleSet;
   /** the profile of the token that answered */
   readonly profile: Profile;
+  readonly ivLosingClient?: IvLosingClient | undefined;
+  /** whether a watched library has written the parameter's IV, in place of 12 zero bytes */
+  readonly hasGeneratedIv?: boolean;
 }
 
 /** The type of HSM whose rules the check applies. */
@@ -83,9 +87,15 @@ const PARAMETER_DETECTORS: Detectors<MechanismCall & { readonly info: MechanismI
   },
   'gcm-iv': (call) => {
     const iv = findOwnIv(call);
-    if (!iv) return false;
+    if (!iv || call.hasGeneratedIv) return false;
     if (!isBlank(iv)) return { subject: 'an AES-GCM IV chosen by the application' };
     return iv.length !== IV_BYTES && { subject: nameZeroIv(iv) };
+  },
+  'gcm-lost-iv': (call) => {
+    const { ivLosingClient: client } = call;
+    // `gcm-iv` comes first, so any IV here is one that CloudHSM would generate
+    if (!client || !findOwnIv(call)) return false;
+    return { subject: `an all-zero AES-GCM IV from ${client}`, ...adviseOnLostIv(client) };
   },
   'gcm-zero-iv': (call) => {
     // only SoftHSM2 uses an all-zero IV as given; the other profiles generate an IV instead

@@ -4,7 +4,7 @@ import { CKF } from '../../core/pkcs11.js';
 import type { Breach } from '../../protocol/rules/cloudhsm-rules.js';
 import { CALLS_WITHOUT_SESSION, type P11CallName } from '../../protocol/p11/calls.js';
 import { RELAYED_CALLS } from '../../protocol/p11/relayed-calls.js';
-import { hasNote } from '../../protocol/p11/session-notes.js';
+import { hasNote } from '../../protocol/p11/call-notes.js';
 import type { FinishedCall } from '../trace/tracer.js';
 
 interface Session {
@@ -62,19 +62,19 @@ export class SessionCheck {
     return [];
   }
 
-  #open(handle: number, { application, request: { args, sessionNotes } }: FinishedCall): Breach[] {
+  #open(handle: number, { application, request: { args, notes } }: FinishedCall): Breach[] {
     const [slot, flags] = args as [number, number];
     this.#sessions.set(String(handle), {
       slot,
       isReadOnly: (flags & CKF.RW_SESSION) === 0,
-      isInherited: hasNote(sessionNotes, 'INHERITED'),
-      hasParentsOperation: hasNote(sessionNotes, 'PARENTS_OPERATION'),
-      hasParentsLogin: hasNote(sessionNotes, 'PARENTS_LOGIN'),
+      isInherited: hasNote(notes, 'INHERITED'),
+      hasParentsOperation: hasNote(notes, 'PARENTS_OPERATION'),
+      hasParentsLogin: hasNote(notes, 'PARENTS_LOGIN'),
     });
     const breaches: Breach[] = [];
     const count = application.softHsm?.sessionCount ?? 0;
     if (count > LIMITS.p11_sessions_max) breaches.push({ rule: 'session-count' });
-    if (hasNote(sessionNotes, 'CALLBACK')) breaches.push({ rule: 'session-callback' });
+    if (hasNote(notes, 'CALLBACK')) breaches.push({ rule: 'session-callback' });
     return breaches;
   }
 

@@ -5,7 +5,7 @@ import { tablesHeader, tablesSource } from './tables.js';
 const isSource = (name: string): boolean => /\.[ch]$/.test(name);
 
 /** The folders and files from which the module in SoftHSM2's place is built. */
-const WATCHING = /^(?:watch\/|messages\/|connection\/(?:name|program|socket|timeout)\.)/;
+const WATCHING = /^(?:watch\/|messages\/|connection\/(?:caller|name|program|socket|timeout)\.)/;
 
 /**
  * Copies the module's C sources into one flat folder, so that they can include each other by name,

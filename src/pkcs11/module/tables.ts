@@ -2,7 +2,7 @@
 // defined once, in TypeScript.
 import { CKA, CKF, CKM, CKO, CKR } from '../../core/pkcs11.js';
 import { UNANSWERED_OPTION } from '../../protocol/p11/frames.js';
-import { SESSION_NOTE } from '../../protocol/p11/session-notes.js';
+import { CALL_NOTE } from '../../protocol/p11/call-notes.js';
 import { UNSCALED_LIMITS as LIMITS } from '../../core/limits.js';
 import { CKA_KEY_REFERENCE, CLOUDHSM_LIBRARY } from '../../protocol/keyspan/cloudhsm-client.js';
 import { ATTRIBUTE_KINDS } from '../../protocol/p11/attributes.js';
@@ -59,7 +59,7 @@ export function tablesHeader(version: string): string {
     define('STRICT_DIALECT', P11_STRICT_DIALECT),
     define('HAS_3_2', P11_HAS_3_2),
     define('UNANSWERED_OPTION', UNANSWERED_OPTION),
-    ...Object.entries(SESSION_NOTE).map(([name, bit]) => define(`NOTE_${name}`, bit)),
+    ...Object.entries(CALL_NOTE).map(([name, bit]) => define(`NOTE_${name}`, bit)),
     define('NO_FAULTS_TRUSTED_MS', LIMITS.p11_no_faults_trusted_ms),
     define('LOGIN_TRUSTED_MS', LIMITS.p11_login_trusted_ms),
     define('NO_POINTER', hex(NO_POINTER)),

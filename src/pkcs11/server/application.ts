@@ -52,8 +52,8 @@ export interface ObservedRequest extends P11Request {
   fault?: string | undefined;
   /** whether it is over the size limit, so that only its call and session are known */
   readonly isCut?: boolean | undefined;
-  /** of a C_OpenSession; see `SESSION_NOTE` */
-  readonly sessionNotes?: number | undefined;
+  /** see `CALL_NOTE` */
+  readonly notes?: number | undefined;
   /** see `TokenCall` */
   readonly wasUnanswered?: boolean | undefined;
   /** set for the JCE provider once a handler runs with a session and a login */

@@ -23,7 +23,7 @@ import {
   UNANSWERED_OPTION,
   type P11Frame,
 } from '../../protocol/p11/frames.js';
-import { readSessionNotes } from '../../protocol/p11/session-notes.js';
+import { readCallNotes } from '../../protocol/p11/call-notes.js';
 import {
   P11_DIALECT,
   P11_HAS_3_2,
@@ -227,7 +227,7 @@ export class P11Connection implements Occupant {
       body,
       isCut,
       wasUnanswered: isHeldInit && frame.options[0] === UNANSWERED_OPTION,
-      sessionNotes: version === P11_DIALECT ? readSessionNotes(frame) : 0,
+      notes: version === P11_DIALECT ? readCallNotes(frame) : 0,
       hsmCall: undefined,
     };
     if (isHeldInit) this.#quiet.add(code);

@@ -216,7 +216,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
   }
 
   #observe(record: CallRecord): void {
-    const { request, rv, values, sessionNotes } = record;
+    const { request, rv, values, notes } = record;
     const question = record.question ? this.#questions.get(String(record.question)) : undefined;
     if (question) this.#questions.delete(String(record.question));
     else this.#countForDrill(record);
@@ -229,7 +229,7 @@ export class WatchedProgram implements ObservedApplication, SoftHsmView, Disposa
     const result = values ? { values } : { error: question?.error ?? this.#explain(record) };
     const { call, id, args, refusal } = request;
     const fault = question?.fault;
-    const observed = { call, id, args, refusal, rv, fault, sessionNotes, hsmCall: undefined };
+    const observed = { call, id, args, refusal, rv, fault, notes, hsmCall: undefined };
     this.#parts.tracer.observe(this, observed, result);
     if (MANAGEMENT.has(call as P11CallName)) this.#audit(record);
     this.#record = undefined;

@@ -7,7 +7,7 @@ export interface P11Frame {
   readonly code: number;
   /**
    * the name of the client's module; empty in replies. For its use in Keyspan's dialect, see
-   * `isQuiet`, `readProgram` and `readSessionNotes`
+   * `isQuiet`, `readProgram` and `readCallNotes`
    */
   readonly options: Buffer;
   readonly body: Buffer;

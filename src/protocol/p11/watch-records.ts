@@ -38,8 +38,8 @@ export interface CallRecord {
   /** the slot of its session */
   readonly slot: number;
   readonly failure: FailureContext | undefined;
-  /** see `SESSION_NOTE` */
-  readonly sessionNotes: number;
+  /** see `CALL_NOTE` */
+  readonly notes: number;
 }
 
 /** A moment in a program's life. */
@@ -84,6 +84,8 @@ export function readCall(reader: P11Reader): P11Call {
   return known;
 }
 
+const NOTED_CALLS: ReadonlySet<string> = new Set(['C_OpenSession', 'C_EncryptInit', 'C_WrapKey']);
+
 /** @throws P11WireError */
 export function readRecord(reader: P11Reader): CallRecord {
   const known = readCall(reader);
@@ -95,8 +97,8 @@ export function readRecord(reader: P11Reader): CallRecord {
   const refusal = extent === RECORD.BARE ? rv : undefined;
   const request = { call: known.name, id: known.id, args, refusal };
   const values = extent === RECORD.WITH_RESULTS ? readResults(reader, known, rv) : undefined;
-  const sessionNotes = known.name === 'C_OpenSession' && reader.left > 0 ? reader.u32() : 0;
-  return { request, rv, values, question, slot, failure, sessionNotes };
+  const notes = NOTED_CALLS.has(known.name) && reader.left > 0 ? reader.u32() : 0;
+  return { request, rv, values, question, slot, failure, notes };
 }
 
 function readFailure(reader: P11Reader): FailureContext {

@@ -122,6 +122,21 @@ export const MECHANISM_RULES = {
     advice:
       'After encrypting, read the IV that has replaced the 12 zero bytes, and decrypt with it.',
   },
+  'gcm-lost-iv': {
+    kind: 'iv',
+    clients: LIBRARY,
+    title: 'an AES-GCM IV of zeros from a client that cannot read it back',
+    problem: 'CloudHSM generates an AES-GCM IV that the program never gets',
+    outcome: 'different',
+    reason:
+      "CloudHSM replaces the zeros with its own IV. Java's SunPKCS11 and p11-kit's server lose " +
+      'that IV, so nobody can decrypt the result',
+    advice:
+      "In Java, encrypt with AWS's JCE provider, and store Cipher.getIV() with the ciphertext. " +
+      'To test that, give Keyspan the option --cloudhsm, and put the output of keyspan ' +
+      'cloudhsm-client jar on the class path.',
+    source: 'guide, and tests of these clients',
+  },
   'cbc-unwrap-zero-iv': {
     ...PARAMETER,
     clients: ['jce'],

@@ -1,10 +1,12 @@
 #define _POSIX_C_SOURCE 200809L
 #include "call.h"
 #include <time.h>
+#include "caller.h"
 #include "direct.h"
 #include "faults.h"
 #include "inits.h"
 #include "connection.h"
+#include "mechanism.h"
 #include "peer.h"
 #include "report.h"
 #include "request.h"
@@ -311,15 +313,19 @@ bool call_has_login(CK_SESSION_HANDLE handle) {
   return is_connected;
 }
 
+static CK_RV make_call(struct request *request) {
+  if (request->id != CALL_C_DirectUse) faults_note_route(false);
+  CK_RV rv = has_bad_pointer(request) ? bad_arguments(request->id) : perform(request);
+  return rv == CKR_NO_DAEMON && request->id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
+}
+
 CK_RV call(enum call_id id, ...) {
   struct request request = {.id = id, .operation = NO_OPERATION};
   va_list list;
   va_start(list, id);
   take_values(&request.values, id, list);
   va_end(list);
-  if (id != CALL_C_DirectUse) faults_note_route(false);
-  CK_RV rv = has_bad_pointer(&request) ? bad_arguments(id) : perform(&request);
-  return rv == CKR_NO_DAEMON && request.id != CALL_C_GetSlotList ? CKR_DEVICE_ERROR : rv;
+  return make_call(&request);
 }
 
 /* Asks the daemon whether calls after this Init may go directly to an HSM, and connects if so. */
@@ -335,22 +341,41 @@ static bool request_direct(const struct request *init) {
   return rv == CKR_OK && direct_open(slot, path, ticket);
 }
 
+static CK_RV make_part(struct request *request) {
+  if (has_bad_pointer(request)) return bad_arguments(request->id);
+  CK_RV rv;
+  bool is_frequent = false;
+  if (request->part == INIT && !faults_are_armed() && answer_init(request, &rv, &is_frequent)) {
+    if (is_frequent) set_init_route(request, request_direct(request));
+    return rv == CKR_OK ? rv : report_refusal(request, rv);
+  }
+  bool is_done = request->part == LAST && direct_call(request);
+  faults_note_route(is_done);
+  if (is_done) return CKR_OK;
+  rv = perform(request);
+  return rv == CKR_NO_DAEMON ? CKR_DEVICE_ERROR : rv;
+}
+
 CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...) {
   struct request request = {.id = id, .operation = operation, .part = part};
   va_list list;
   va_start(list, id);
   take_values(&request.values, id, list);
   va_end(list);
-  if (has_bad_pointer(&request)) return bad_arguments(id);
-  CK_RV rv;
-  bool is_frequent = false;
-  if (part == INIT && !faults_are_armed() && answer_init(&request, &rv, &is_frequent)) {
-    if (is_frequent) set_init_route(&request, request_direct(&request));
-    return rv == CKR_OK ? rv : report_refusal(&request, rv);
+  return make_part(&request);
+}
+
+CK_RV call_returning_iv(const void *caller, enum call_id id, ...) {
+  bool is_init = id == CALL_C_EncryptInit;
+  struct request request = {.id = id, .operation = is_init ? ENCRYPT : NO_OPERATION, .part = INIT};
+  va_list list;
+  va_start(list, id);
+  take_values(&request.values, id, list);
+  va_end(list);
+  const CK_MECHANISM *mechanism = request.values.arguments[1].data;
+  bool is_gcm = mechanism != NULL && mechanism->mechanism == CKM_AES_GCM;
+  if (is_gcm && is_chosen_by_hsm(mechanism) && is_called_by_sunpkcs11(caller)) {
+    request.notes = NOTE_FROM_SUNPKCS11;
   }
-  bool is_done = part == LAST && direct_call(&request);
-  faults_note_route(is_done);
-  if (is_done) return CKR_OK;
-  rv = perform(&request);
-  return rv == CKR_NO_DAEMON ? CKR_DEVICE_ERROR : rv;
+  return is_init ? make_part(&request) : make_call(&request);
 }

@@ -15,6 +15,9 @@ CK_RV call(enum call_id id, ...);
 /* Like call, for one step of a cryptographic operation. */
 CK_RV call_part(enum operation operation, enum part part, enum call_id id, ...);
 
+/* Like call, for C_EncryptInit and C_WrapKey, whose replies may have an IV for `caller`. */
+CK_RV call_returning_iv(const void *caller, enum call_id id, ...);
+
 /* Opens the daemon's side of a session. Every call also does this if needed. */
 CK_RV call_open(CK_SESSION_HANDLE session);
 

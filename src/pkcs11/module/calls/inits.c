@@ -75,6 +75,8 @@ static bool hold_init(const struct request *request, struct session *session, bo
   const CK_MECHANISM *mechanism = request->values.arguments[1].data;
   bool is_strict = connection_is_strict();
   if (session->states[request->operation] != IDLE) return false;
+  /* the options of a held Init have no room for notes */
+  if (request->notes != 0) return false;
   if (is_strict ? !session->is_idle : is_chosen_by_hsm(mechanism)) return false;
   struct known_init init = describe_init(request, session);
   struct known_init *known = find_known(&init);

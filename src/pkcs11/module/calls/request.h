@@ -19,7 +19,7 @@ struct request {
   enum operation operation;
   enum part part;
   struct values values;
-  /* for C_OpenSession: the session's NOTE_ bits, which become the message's options */
+  /* its NOTE_ bits, which become the message's options */
   uint32_t notes;
   /* whether it goes to a daemon with the softhsm profile */
   bool is_strict;

@@ -1,5 +1,6 @@
 /* Creating, finding, reading and changing objects. */
 #include "call.h"
+#include "caller.h"
 #include "inits.h"
 
 CK_RV C_CreateObject(CK_SESSION_HANDLE session, CK_ATTRIBUTE *template, CK_ULONG count,
@@ -71,7 +72,8 @@ CK_RV C_GenerateKeyPair(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism,
 
 CK_RV C_WrapKey(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism, CK_OBJECT_HANDLE wrapping,
                 CK_OBJECT_HANDLE key, CK_BYTE_PTR wrapped, CK_ULONG_PTR length) {
-  return call(CALL_C_WrapKey, session, mechanism, wrapping, key, wrapped, length);
+  return call_returning_iv(CALLER, CALL_C_WrapKey, session, mechanism, wrapping, key, wrapped,
+                           length);
 }
 
 CK_RV C_UnwrapKey(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism, CK_OBJECT_HANDLE unwrapping,

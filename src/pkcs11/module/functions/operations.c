@@ -1,5 +1,6 @@
 /* Cryptographic operations, digests and random numbers. */
 #include "call.h"
+#include "caller.h"
 #include "connection.h"
 
 /* The functions of an operation that turns data into a result. */
@@ -27,7 +28,10 @@
     return call_part(operation, UPDATE, CALL_##name, session, data, length); \
   }
 
-KEY_INIT(C_EncryptInit, ENCRYPT)
+CK_RV C_EncryptInit(CK_SESSION_HANDLE session, CK_MECHANISM *mechanism, CK_OBJECT_HANDLE key) {
+  return call_returning_iv(CALLER, CALL_C_EncryptInit, session, mechanism, key);
+}
+
 SINGLE_PART(C_Encrypt, ENCRYPT)
 STREAM(C_EncryptUpdate, ENCRYPT)
 FINAL(C_EncryptFinal, ENCRYPT)

@@ -86,6 +86,7 @@ CK_RV forward(struct watched_call *call) {
   int error = errno;
   unsigned wishes = link_wishes(call->id);
   if (wishes != 0) record_prepare(call);
+  if (wishes & WATCH_CHECK) record_zero_iv(call);
   if ((wishes & WATCH_CHECK) && call->id == CALL_C_DestroyObject) record_before_destruction(call);
   if ((wishes & WATCH_ASK) && may_fail(call->id)) {
     perform_if_allowed(call);

@@ -4,6 +4,7 @@
  */
 #include <pthread.h>
 #include <string.h>
+#include "caller.h"
 #include "instances.h"
 #include "link.h"
 
@@ -20,7 +21,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct copy copies[COPIES_MAX];
 
 /* The entry points are many, so each does as little as it can. */
-__attribute__((noinline)) static CK_RV enter(WORDS, unsigned number);
+__attribute__((noinline)) static CK_RV enter(WORDS, unsigned number, const void *caller);
 
 /* clang-format off */
 #define EACH_VARIANT(F, name) \
@@ -29,7 +30,7 @@ __attribute__((noinline)) static CK_RV enter(WORDS, unsigned number);
 /* clang-format on */
 #define ENTRY_POINT(name, variant) \
   static CK_RV name##_##variant(WORDS) { \
-    return enter(a, b, c, d, e, f, g, h, i, j, AT_##name * VARIANTS + variant); \
+    return enter(a, b, c, d, e, f, g, h, i, j, AT_##name * VARIANTS + variant, CALLER); \
   }
 #define DEFINE(name, parameters) EACH_VARIANT(ENTRY_POINT, name)
 ALL_FUNCTIONS(DEFINE)
@@ -129,7 +130,7 @@ static void replace_lists(enum position position, any_function function, const C
 static void in_child(void) { pthread_mutex_init(&mutex, NULL); }
 __attribute__((constructor)) static void guard_forks(void) { pthread_atfork(NULL, NULL, in_child); }
 
-static CK_RV enter(WORDS, unsigned number) {
+static CK_RV enter(WORDS, unsigned number, const void *caller) {
   const CK_ULONG words[] = {a, b, c, d, e, f, g, h, i, j};
   enum position position = number / VARIANTS;
   unsigned variant = number % VARIANTS;
@@ -140,7 +141,7 @@ static CK_RV enter(WORDS, unsigned number) {
   any_function function = find_variant(position, variant);
   if (function == NULL) return CKR_FUNCTION_NOT_SUPPORTED;
   if (CALL_IDS[position] != 0) {
-    struct watched_call call = {CALL_IDS[position], function, words, .slot = NO_SLOT};
+    struct watched_call call = {CALL_IDS[position], function, words, caller, .slot = NO_SLOT};
     return library_has_instances ? instance_forward(variant, position, &call) : forward(&call);
   }
   CK_RV rv = call_with(function, words);

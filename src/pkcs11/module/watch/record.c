@@ -3,9 +3,11 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include "caller.h"
 #include "control.h"
 #include "handles.h"
 #include "link.h"
+#include "parameters.h"
 #include "sessions.h"
 #include "template.h"
 #include "values.h"
@@ -16,6 +18,8 @@
 #define PAGE_BYTES 4096
 #define NEAR_STACK_BYTES 16384
 #define TEST_NAME_BYTES 512
+
+static const unsigned char ZERO_IV[12];
 
 /* whether the last call was refused a sensitive value; only the next one tells what that meant */
 static atomic_bool follows_probe;
@@ -73,6 +77,30 @@ void record_prepare(struct watched_call *call) {
   size_t size = call->words[3] * sizeof(CK_ATTRIBUTE);
   if (is_argument_readable(template, size)) call->buffers = malloc(size + 1);
   if (call->buffers != NULL && size > 0) memcpy(call->buffers, template, size);
+}
+
+void record_zero_iv(struct watched_call *call) {
+  if (call->id != CALL_C_EncryptInit && call->id != CALL_C_WrapKey) return;
+  const CK_MECHANISM *mechanism = (const CK_MECHANISM *)call->words[1];
+  if (mechanism == NULL || !is_argument_readable(mechanism, sizeof *mechanism)) return;
+  /* both forms of the parameter begin with the IV */
+  CK_GCM_PARAMS_WITHOUT_BITS gcm;
+  if (mechanism->mechanism != CKM_AES_GCM || mechanism->ulParameterLen < sizeof gcm) return;
+  if (mechanism->pParameter == NULL) return;
+  if (!is_argument_readable(mechanism->pParameter, sizeof gcm)) return;
+  memcpy(&gcm, mechanism->pParameter, sizeof gcm);
+  if (gcm.ulIvLen != sizeof ZERO_IV || gcm.pIv == NULL) return;
+  if (!is_argument_readable(gcm.pIv, sizeof ZERO_IV)) return;
+  if (memcmp(gcm.pIv, ZERO_IV, sizeof ZERO_IV) == 0) call->zero_iv = gcm.pIv;
+}
+
+/* The NOTE_ bits of a call that has succeeded. */
+static uint32_t find_notes(const struct watched_call *call) {
+  if (call->id == CALL_C_OpenSession) return call->words[2] || call->words[3] ? NOTE_CALLBACK : 0;
+  if (call->zero_iv == NULL) return 0;
+  bool is_generated = memcmp(call->zero_iv, ZERO_IV, sizeof ZERO_IV) != 0;
+  return (is_generated ? NOTE_GENERATED_IV : 0) |
+         (is_called_by_sunpkcs11(call->caller) ? NOTE_FROM_SUNPKCS11 : 0);
 }
 
 /* Writes a length in place of data, and the position of a PIN's colon. */
@@ -239,8 +267,8 @@ static void put_record(struct buffer *to, const struct watched_call *call,
   } else if (has_results(call)) {
     put_results(to, call);
   }
-  bool has_callback = call->id == CALL_C_OpenSession && (call->words[2] || call->words[3]);
-  if (has_callback) put_u32(to, NOTE_CALLBACK);
+  uint32_t notes = call->rv == CKR_OK ? find_notes(call) : 0;
+  if (notes != 0) put_u32(to, notes);
   link_end_message(to, begin);
 }
 

@@ -6,6 +6,9 @@
 /* Saves the sizes of the call's buffers, which the library overwrites. */
 void record_prepare(struct watched_call *call);
 
+/* Notes an AES-GCM IV of zeros, which the library may overwrite with an IV of its own. */
+void record_zero_iv(struct watched_call *call);
+
 /* Describes the object of a C_DestroyObject, so that the check knows which key is gone. */
 void record_before_destruction(const struct watched_call *call);
 

@@ -8,6 +8,10 @@ struct watched_call {
   any_function function;
   /* the parameters of the C function; WORDS_MAX of them */
   const CK_ULONG *words;
+  /* where it returns to */
+  const void *caller;
+  /* during a check: its AES-GCM IV, if that was 12 zero bytes before the call */
+  const unsigned char *zero_iv;
   /* the size of its output buffer before the call */
   CK_ULONG capacity;
   /* whether it only asks for the length of its output */

@@ -20,8 +20,10 @@ import {
   macBytes,
   type FrameMechanism,
 } from '../../../protocol/p11/hsm-mechanism.js';
-import { P11_DIALECT, type P11Version } from '../../../protocol/p11/wire.js';
+import { P11_DIALECT } from '../../../protocol/p11/wire.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
+import { findIvLosingClient } from '../../lost-iv.js';
+import type { Application } from '../application.js';
 import { fail } from '../failure.js';
 import { keyFor } from './key-use.js';
 import type { KnownObject } from '../../../cluster/objects/known-object.js';
@@ -99,19 +101,27 @@ export function requireIv({ iv }: Pick<FrameMechanism, 'iv'>): Uint8Array {
 /**
  * Whether an HSM must generate the AES-GCM IV, which an application requests by passing an all-zero
  * IV of the length to generate. Only Keyspan's module can return the generated IV, and the CloudHSM
- * profile encrypts only with generated IVs.
+ * profile encrypts only with generated IVs. That profile also lets a client lose the IV, as
+ * CloudHSM does. Call this before the handler's first `await`.
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function needsIv(
-  { version }: { readonly version: P11Version },
+  application: Pick<Application, 'version' | 'program' | 'starting'>,
   { rules }: Pick<TokenView, 'rules'>,
   mechanism: Pick<FrameMechanism, 'iv'>,
 ): boolean {
   const iv = requireIv(mechanism);
-  const isOwn = version === P11_DIALECT;
+  const isOwn = application.version === P11_DIALECT;
   const isMissing = isBlank(iv);
   const isRefused = isMissing ? !isOwn || iv.length !== IV_BYTES : isOwn && rules.has('gcm-iv');
   if (isRefused) throw fail('MECHANISM_PARAM_INVALID', isMissing ? BLANK_IV_RULE : OWN_IV_RULE);
+  const client = isMissing && findIvLosingClient(application, application.starting);
+  if (client && !rules.has('gcm-lost-iv')) {
+    throw fail(
+      'MECHANISM_PARAM_INVALID',
+      `an all-zero IV asks the HSM for one, which ${client} would lose; pass a random IV`,
+    );
+  }
   return isMissing;
 }
 
