@@ -38,7 +38,7 @@ async function check({ home }: DaemonFixture, way: string, given: NodeJS.Process
   await startCheck(home);
   const { stdout, stderr } = await inShell(
     `PIN=\${PIN:-$KEYSPAN_P11_PIN} MODULE=\${MODULE:-$KEYSPAN_PKCS11_MODULE} \
-       java ${QUICK_START} ${EXPORTS.join(' ')} -cp ".:$JAR" Gcm ${way}`,
+       exec -a "\${NAME:-java}" java ${QUICK_START} ${EXPORTS.join(' ')} -cp ".:$JAR" Gcm ${way}`,
     { env, cwd },
   );
   const { findings } = await readCheck(home);
@@ -68,6 +68,11 @@ describe('the default profile', () => {
   test('a module between Java and ours does not hide SunPKCS11', async () => {
     const env = { MODULE: SPY, PKCS11SPY: (await applicationModule()).path };
     expect(await check(daemon(), 'zeros', env)).toEqual([REFUSED, LOST]);
+  });
+
+  // the server of Debian 12's p11-kit cannot carry AES-GCM, so another program takes its name
+  test("p11-kit's server is refused", async () => {
+    expect(await check(daemon(), 'foreign', { NAME: 'p11-kit-remote' })).toEqual([REFUSED, LOST]);
   });
 
   test("AWS's library loses the IV, and the JCE provider of the advice does not", async () => {
