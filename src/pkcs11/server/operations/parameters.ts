@@ -20,10 +20,10 @@ import {
   macBytes,
   type FrameMechanism,
 } from '../../../protocol/p11/hsm-mechanism.js';
-import { P11_DIALECT } from '../../../protocol/p11/wire.js';
+import { P11_DIALECT, type P11Version } from '../../../protocol/p11/wire.js';
+import type { Program } from '../../../protocol/p11/frames.js';
 import { nameMechanism } from '../../../protocol/p11/names.js';
 import { findIvLosingClient } from '../../lost-iv.js';
-import type { Application } from '../application.js';
 import { fail } from '../failure.js';
 import { keyFor } from './key-use.js';
 import type { KnownObject } from '../../../cluster/objects/known-object.js';
@@ -98,6 +98,13 @@ export function requireIv({ iv }: Pick<FrameMechanism, 'iv'>): Uint8Array {
   return iv;
 }
 
+/** The part of an application that says whether it can read an IV back. */
+interface IvCaller {
+  readonly version: P11Version;
+  readonly program: Program | undefined;
+  readonly starting: { readonly notes?: number | undefined } | undefined;
+}
+
 /**
  * Whether an HSM must generate the AES-GCM IV, which an application requests by passing an all-zero
  * IV of the length to generate. Only Keyspan's module can return the generated IV, and the CloudHSM
@@ -106,7 +113,7 @@ export function requireIv({ iv }: Pick<FrameMechanism, 'iv'>): Uint8Array {
  * @throws P11Failure MECHANISM_PARAM_INVALID
  */
 export function needsIv(
-  application: Pick<Application, 'version' | 'program' | 'starting'>,
+  application: IvCaller,
   { rules }: Pick<TokenView, 'rules'>,
   mechanism: Pick<FrameMechanism, 'iv'>,
 ): boolean {
