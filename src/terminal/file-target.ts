@@ -14,6 +14,7 @@ import { KeyspanError } from '../core/errors.js';
 import { tryOr } from '../core/fallback.js';
 import { planWrite, replaceWithContent } from '../core/files/content-to-file.js';
 import { findTarget, type FileTarget } from '../core/files/path-target.js';
+import { isWriteDenied, rehearse } from '../core/files/replacement.js';
 import { FileError, withFile } from '../core/text/input-file.js';
 import { printable } from '../core/text/printable-text.js';
 
@@ -105,6 +106,9 @@ export function requireWritableOutput(path: string): void {
   // only an attempt is reliable, because access(2) lets root write almost anywhere
   const isNew = !target.exists;
   withFile(path, 'written', () => {
+    // a rename may still replace another user's file
+    if (!isNew && isWriteDenied(target.path))
+      return void rehearse({ path: target.path, name: path });
     closeSync(openSync(target.path, isNew ? 'wx' : 'a'));
     if (isNew) rmSync(target.path);
   });

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { SimulatedTime } from '../../core/clock.js';
 import { wipe } from '../../core/bytes.js';
 import type { CommitPart } from '../../core/commit.js';
@@ -278,8 +278,6 @@ export class Backups implements AsyncDisposable {
       try {
         const target = { path: findExportFile(path), name: path, isPrivate: true };
         await replaceWithStream(encodeContent(opened, sealing, salt), target);
-        // the user may be allowed to write to the folder, but not to open it
-        await flushPath(dirname(target.path)).catch(() => undefined);
       } catch (error) {
         throw writeError(path, error);
       }

@@ -1,6 +1,5 @@
 // Writes an output that is short, and complete from the start.
 import {
-  accessSync,
   closeSync,
   constants,
   fstatSync,
@@ -12,12 +11,13 @@ import {
   writeFileSync,
   type Stats,
 } from 'node:fs';
-import { unlessMissing } from '../text/input-file.js';
+import { dirname } from 'node:path';
 import type { Output } from './file-access.js';
+import { flushFolderSync } from './flush.js';
 import { PartialFile } from './partial-file.js';
 import { changedMeanwhile, PinnedFileError, prepareRename, rehearse } from './replacement.js';
 
-const { O_NOFOLLOW, O_NONBLOCK, O_WRONLY, W_OK } = constants;
+const { O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
 
 type Plan =
   | { readonly way: 'rename'; readonly before: Stats | undefined }
@@ -29,8 +29,6 @@ type Plan =
  * @throws the system's error; FileError; KeyspanError KeyspanUsage
  */
 export function planWrite(output: Output): Plan {
-  // a rename would ignore that the user has protected the file
-  unlessMissing(() => accessSync(output.path, W_OK));
   try {
     return { way: 'rename', before: rehearse(output) };
   } catch (error) {
@@ -52,6 +50,8 @@ export function replaceWithContent(content: string | Uint8Array, output: Output)
   fsyncSync(partial.fd);
   prepareRename(partial, output, plan.before);
   renameSync(partial.path, output.path);
+  fsyncSync(partial.fd);
+  flushFolderSync(dirname(output.path));
 }
 
 function fillEmptyFile(content: string | Uint8Array, { path, name }: Output): void {
@@ -60,6 +60,7 @@ function fillEmptyFile(content: string | Uint8Array, { path, name }: Output): vo
   if (fstatSync(fd).size > 0) throw changedMeanwhile(name);
   try {
     writeFileSync(fd, content);
+    fsyncSync(fd);
   } catch (error) {
     ftruncateSync(fd);
     throw error;

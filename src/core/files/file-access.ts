@@ -19,8 +19,11 @@ export interface Output {
 
 export const PRIVATE_MODE = 0o600;
 const GROUP_OR_OTHERS = 0o077;
+const GROUP = 0o070;
+const OTHERS = 0o007;
 const GROUP_READS = 0o040;
 const OTHERS_READ = 0o004;
+const EVERYBODY_READS = GROUP_READS | OTHERS_READ;
 const GROUP_OR_OTHERS_WRITE = 0o022;
 const STICKY = 0o1000;
 const UNCHANGED = -1;
@@ -30,6 +33,9 @@ const isOwnFile = ({ uid }: Stats): boolean => uid === process.geteuid?.();
 /** With an ACL, the group's bits only limit its entries, so they do not say who may read. */
 const mayHideReaders = (mode: number): boolean =>
   (mode & GROUP_READS) !== 0 && (mode & OTHERS_READ) === 0;
+
+/** Such a mode also masks every entry of an ACL. */
+const isOwnerOnly = (mode: number): boolean => (mode & GROUP_OR_OTHERS) === 0;
 
 export const refuseOutput = (name: string, why: string): KeyspanError =>
   new KeyspanError('KeyspanUsage', `The file ${printable(name)} was not replaced: ${why}`);
@@ -59,11 +65,11 @@ export function refusePlanted(path: string, found: Stats): void {
  */
 export function inheritAccess(fd: number, old: Stats, output: Output): void {
   const { name } = output;
-  const mode = output.isPrivate ? PRIVATE_MODE : old.mode & 0o777;
-  using acl = findAcl(output, mode);
-  const hasAcl = acl?.isEmpty === false;
-  const groupCounts = hasAcl || ((mode >> 3) & 0o7) !== (mode & 0o7);
-  if (!keep(fd, old, 'gid') && groupCounts) {
+  const wanted = output.isPrivate ? PRIVATE_MODE : old.mode & 0o777;
+  using acl = findAcl(output, old.mode);
+  const hasAcl = acl?.isEmpty === false && !isOwnerOnly(wanted);
+  const mode = keep(fd, old, 'gid') ? wanted : findModeForOtherGroup(wanted, { hasAcl });
+  if (mode === undefined) {
     throw refuseOutput(
       name,
       `you cannot keep its group ${old.gid}, so other users would gain access. ` +
@@ -73,7 +79,7 @@ export function inheritAccess(fd: number, old: Stats, output: Output): void {
   try {
     acl?.applyTo(fd);
   } catch (error) {
-    throw refuseAcl(name, 'kept', error);
+    if (!isOwnerOnly(mode)) throw refuseAcl(name, 'kept', error);
   }
   setMode(fd, mode);
   const ownerCounts = hasAcl || (old.mode & OTHERS_READ) === 0;
@@ -86,9 +92,20 @@ export function inheritAccess(fd: number, old: Stats, output: Output): void {
   }
 }
 
-/** @returns undefined if an ACL has no effect, or is unknown where it can hide no readers */
-function findAcl({ path, name }: Output, mode: number): Acl | undefined {
-  if ((mode & GROUP_OR_OTHERS) === 0) return undefined;
+/**
+ * The members of the new group were among the others, so they get the rights of others.
+ * @returns undefined if the old group decides who may read
+ */
+function findModeForOtherGroup(mode: number, { hasAcl }: { hasAcl: boolean }): number | undefined {
+  const likeOthers = (mode & ~GROUP) | ((mode & OTHERS) << 3);
+  const hasSameReaders = likeOthers === mode || (mode & EVERYBODY_READS) === EVERYBODY_READS;
+  return hasSameReaders && !hasAcl ? likeOthers : undefined;
+}
+
+/** @returns undefined if the ACL must not be kept, or is unknown where it can hide no readers */
+function findAcl({ path, name, isPrivate }: Output, mode: number): Acl | undefined {
+  // an ACL brings its mode with it, which would open a secret for a moment
+  if (isPrivate && !isOwnerOnly(mode)) return undefined;
   try {
     return readAcl(path);
   } catch (error) {

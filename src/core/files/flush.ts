@@ -1,33 +1,61 @@
 // A new file survives a power failure only after both the file and its folder have been flushed.
-import { closeSync, cpSync, fsync, fsyncSync, openSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, cpSync, fsync, fsyncSync, mkdirSync, openSync, readdirSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 export const fsyncInThread = promisify(fsync);
 
-/** The path was deleted in the meantime, or its file system cannot flush a folder. */
+/** The path was deleted in the meantime, or its file system cannot flush it. */
 const HARMLESS_CODES = ['ENOENT', 'EINVAL', 'ENOTSUP'];
+/** A user may write to a folder without the right to open it, and file systems refuse in many ways. */
+const HARMLESS_FOLDER_CODES = [...HARMLESS_CODES, 'EACCES', 'EPERM', 'EBADF', 'EISDIR', 'ENOSYS'];
 
-const isHarmless = (error: unknown): boolean =>
-  HARMLESS_CODES.includes((error as NodeJS.ErrnoException).code ?? '');
+const hasCode = (error: unknown, codes: readonly string[]): boolean =>
+  codes.includes((error as NodeJS.ErrnoException).code ?? '');
 
-/** Flushes a file, or a folder's list of names, without blocking the event loop. */
-export async function flushPath(path: string): Promise<void> {
+async function flush(path: string, harmless: readonly string[]): Promise<void> {
   try {
     using file = open(path);
     await fsyncInThread(file.descriptor);
   } catch (error) {
-    if (!isHarmless(error)) throw error;
+    if (!hasCode(error, harmless)) throw error;
   }
 }
 
-export function flushPathSync(path: string): void {
+function flushSync(path: string, harmless: readonly string[]): void {
   try {
     using file = open(path);
     fsyncSync(file.descriptor);
   } catch (error) {
-    if (!isHarmless(error)) throw error;
+    if (!hasCode(error, harmless)) throw error;
   }
+}
+
+/** Flushes a file, or the list of names in a folder of the home, without blocking the event loop. */
+export const flushPath = (path: string): Promise<void> => flush(path, HARMLESS_CODES);
+export const flushPathSync = (path: string): void => flushSync(path, HARMLESS_CODES);
+
+/** Flushes the list of names in any folder, if that is possible. An error of the disk is thrown. */
+export const flushFolder = (path: string): Promise<void> => flush(path, HARMLESS_FOLDER_CODES);
+export const flushFolderSync = (path: string): void => flushSync(path, HARMLESS_FOLDER_CODES);
+
+/** Creates a folder and its missing parents, so that they survive a power failure. */
+export function createFlushedFolder(path: string): void {
+  const first = mkdirSync(path, { recursive: true });
+  if (first === undefined) return;
+  const { length } = resolve(first);
+  for (let folder = resolve(path); folder.length >= length; folder = dirname(folder)) {
+    flushFolderSync(dirname(folder));
+  }
+}
+
+/** Flushes a folder with all that another program has written into it. It follows no links. */
+export function flushTree(folder: string): void {
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    if (entry.isDirectory()) flushTree(join(folder, entry.name));
+    if (entry.isFile()) flushPathSync(join(folder, entry.name));
+  }
+  flushFolderSync(folder);
 }
 
 /** Copies a folder's content into another folder, so that the original can then be deleted. */

@@ -1,11 +1,13 @@
 // The checks before a complete result is renamed over a user's file (src/core/files/DESIGN.md).
-import { fstatSync, lstatSync, type Stats } from 'node:fs';
+import { closeSync, constants, fstatSync, lstatSync, openSync, type Stats } from 'node:fs';
 import { FileError, toFileError } from '../text/input-file.js';
 import { inheritAccess, refuseOutput, refusePlanted, setMode, type Output } from './file-access.js';
 import { isListedAsMount } from './file-identity.js';
 import { PartialFile } from './partial-file.js';
 
 const CLOSED_FOLDER_CODES = ['EACCES', 'EPERM', 'EROFS'];
+const ANYBODY_WRITES = 0o222;
+const { O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
 
 /** A file that no rename can replace, although it may be writable. */
 export class PinnedFileError extends FileError {
@@ -69,7 +71,25 @@ function examine({ path, name }: Output): Stats | undefined {
   if (found === undefined) return undefined;
   if (!found.isFile()) throw changedMeanwhile(name);
   refusePlanted(path, found);
+  // a rename would ignore that the file is protected
+  if ((found.mode & ANYBODY_WRITES) === 0 && isWriteDenied(path)) throw refuseProtected(name);
   return found;
+}
+
+/** Only an attempt is reliable, because access(2) ignores the effective user and capabilities. */
+export function isWriteDenied(path: string): boolean {
+  try {
+    closeSync(openSync(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK));
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES';
+  }
+}
+
+function refuseProtected(name: string): FileError {
+  const error = new FileError(name, 'written', 'EACCES');
+  error.message += '. It is write-protected. Allow writing with chmod u+w, or choose another name.';
+  return error;
 }
 
 /** The mode of a new file depends on the umask or the folder's default ACL, so this creates one. */

@@ -1,10 +1,11 @@
 import { write } from 'node:fs';
 import { rename } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { unlessAborted } from '../tasks/abortable.js';
 import { withFile, withFileAsync } from '../text/input-file.js';
 import type { Output } from './file-access.js';
-import { fsyncInThread } from './flush.js';
+import { flushFolder, fsyncInThread } from './flush.js';
 import { PartialFile } from './partial-file.js';
 import { prepareRename, rehearse } from './replacement.js';
 
@@ -32,11 +33,17 @@ export async function replaceWithStream(source: Chunks, output: StreamOutput): P
   try {
     const bytes = await unlessAborted(writing, signal);
     withFile(name, 'written', () => prepareRename(partial, output, before));
-    await withFileAsync(name, 'written', () => rename(partial.path, path));
+    await withFileAsync(name, 'written', () => renameAndFlush(partial, path));
     return bytes;
   } finally {
     partial.discardAfter(writing);
   }
+}
+
+async function renameAndFlush(partial: PartialFile, path: string): Promise<void> {
+  await rename(partial.path, path);
+  await fsyncInThread(partial.fd);
+  await flushFolder(dirname(path));
 }
 
 async function writeAndFlush(source: Chunks, fd: number, name: string): Promise<number> {

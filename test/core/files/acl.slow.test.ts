@@ -13,6 +13,8 @@ describe.each([
   ['a default ACL', ['-dm', `u:${BOB}:rw,g:${STRANGERS}:r`]],
 ])('in a folder with %s', (_, folderAcl) => {
   test.each([
+    'u::rw,g::-,o::-',
+    `u::rw,u:${ALICE}:r,g::-,m::-,o::-`,
     'u::rw,g::r,o::-',
     'u::rw,g::rw,o::r',
     `u::rw,u:${ALICE}:r,g::-,o::-`,
@@ -24,7 +26,7 @@ describe.each([
     setAcl('--set', acl, scene.out);
     setAcl(...folderAcl, scene.folder);
     const before = getAcl(scene.out);
-    expect(scene.decrypt()).toBe('done');
+    expect(scene.write()).toBe('done');
     expect([describeFile(scene.out), getAcl(scene.out)]).toEqual([
       expect.stringContaining('plaintext'),
       before,
@@ -35,7 +37,7 @@ describe.each([
     const scene = prepare();
     setAcl(...folderAcl, scene.folder);
     execFileSync('sh', ['-c', 'umask 022; : > other'], { cwd: scene.folder });
-    expect(scene.decrypt()).toBe('done');
+    expect(scene.write()).toBe('done');
     expect(getAcl(scene.out)).toBe(getAcl(join(scene.folder, 'other')));
   });
 });
@@ -50,7 +52,7 @@ describe('with several users', () => {
     const scene = prepare();
     scene.create(0o644, ...owners);
     setAcl('--set', acl, scene.out);
-    expect(scene.decrypt({ before: AS_ALICE })).toContain(why);
+    expect(scene.write({ before: AS_ALICE })).toContain(why);
     expect(scene.list()).toEqual({ out: '3 bytes 644' });
   });
 });

@@ -1,4 +1,4 @@
-// Calls the bundled `decryptFile` in a process of its own, which can exit or change user.
+// Calls one of the two writers in a process of its own, which can exit or change user.
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
@@ -31,11 +31,25 @@ const LOAD_KOFFI = `require('node:module').createRequire(process.argv[1])(
 export const AS_ALICE = `${LOAD_KOFFI} process.setgroups([${TEAM}]);
   process.setgid(${ALICE}); process.setuid(${ALICE});`;
 
-export function prepare(folderMode = 0o777) {
+export const WRITERS = ['stream', 'content'] as const;
+
+/** Each writes PLAINTEXT to `out`. The bundled `decryptFile` stands for the writer of streams. */
+const CALLS = {
+  stream: "decryptFile({ decrypt }, '../sealed', 'out')",
+  content: "Promise.try(writeOutputFile, 'out', fs.readFileSync('../plain'))",
+};
+const IMPORTS = {
+  stream: 'const { decryptFile } = require(process.argv[1]);',
+  content: 'const { writeOutputFile } = require(process.argv[2]);',
+};
+
+export function prepare(folderMode = 0o777, writer: (typeof WRITERS)[number] = 'stream') {
   const root = temporaryDirectory();
   fs.chmodSync(root, 0o755);
-  fs.writeFileSync(join(root, 'sealed'), SEALED);
-  fs.chmodSync(join(root, 'sealed'), 0o644);
+  for (const [name, content] of Object.entries({ sealed: SEALED, plain: PLAINTEXT })) {
+    fs.writeFileSync(join(root, name), content);
+    fs.chmodSync(join(root, name), 0o644);
+  }
   const folder = join(root, 'folder');
   fs.mkdirSync(folder);
   fs.chmodSync(folder, folderMode);
@@ -49,15 +63,16 @@ export function prepare(folderMode = 0o777) {
       fs.chmodSync(out, mode);
     },
     /** @returns `done`, or the error's code and message */
-    decrypt({ before = '', meanwhile = '' }: Script = {}): string {
+    write({ before = '', meanwhile = '' }: Script = {}): string {
       const script = `const fs = require('node:fs');
-        const { decryptFile } = require(process.argv[1]);
+        ${IMPORTS[writer]}
         process.umask(0o022);
         ${before}
         const decrypt = async () => { ${meanwhile}; return { Plaintext: Buffer.alloc(32, 9) }; };
-        decryptFile({ decrypt }, '../sealed', 'out').then(
+        ${CALLS[writer]}.then(
           () => console.log('done'), (error) => console.log(error.code, error.message));`;
-      const args = ['-e', script, packageFile('dist/library/client.cjs')];
+      const modules = ['dist/library/client.cjs', 'dist/terminal/file-target.js'];
+      const args = ['-e', script, ...modules.map((name) => packageFile(name))];
       return spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' }).stdout.trim();
     },
     /** Each file of the folder, by its name without the random part. */

@@ -19,11 +19,11 @@ test.each([
   ['077', 'plaintext 600'],
 ])('a new file follows the umask %s', (umask, out) => {
   const scene = prepare();
-  expect(scene.decrypt({ before: `process.umask(0o${umask})` })).toBe('done');
+  expect(scene.write({ before: `process.umask(0o${umask})` })).toBe('done');
   expect(scene.list()).toEqual({ out });
 });
 
-const MODES = ['600', '644', '640', '440', '660'];
+const MODES = ['600', '644', '640', '660'];
 
 test.each(MODES)(
   'a file of mode %s is replaced, and its hard link keeps the old content',
@@ -31,7 +31,7 @@ test.each(MODES)(
     const scene = prepare();
     scene.create(Number.parseInt(mode, 8));
     fs.linkSync(scene.out, join(scene.folder, 'link'));
-    expect(scene.decrypt()).toBe('done');
+    expect(scene.write()).toBe('done');
     expect(scene.list()).toEqual({ out: `plaintext ${mode}`, link: `3 bytes ${mode}` });
   },
 );
@@ -50,7 +50,7 @@ test.each(['600', '640'])('a kill at any call leaves a file of mode %s old or ne
           if (--left === 0) process.kill(process.pid, 'SIGKILL');
         };
       }`;
-    outcome = scene.decrypt({ before });
+    outcome = scene.write({ before });
     found.add(describeFile(scene.out));
   }
   expect([...found]).toEqual([`3 bytes ${mode}`, `plaintext ${mode}`]);
@@ -72,7 +72,7 @@ test('a rename that fails leaves the old file, and nothing else', () => {
   scene.create(0o640);
   const before = `fs.promises.rename = async () => {
     throw Object.assign(new Error(), { code: 'ENOSPC' }); };`;
-  expect(scene.decrypt({ before })).toMatch(/^ENOSPC /);
+  expect(scene.write({ before })).toMatch(/^ENOSPC /);
   expect(scene.list()).toEqual({ out: '3 bytes 640' });
 });
 
@@ -85,14 +85,8 @@ test.each([
 ])('without koffi, a file of mode %s gives %s', (mode, outcome, content) => {
   const scene = prepare();
   scene.create(Number.parseInt(mode, 8));
-  expect(scene.decrypt({ before: WITHOUT_KOFFI })).toMatch(outcome);
+  expect(scene.write({ before: WITHOUT_KOFFI })).toMatch(outcome);
   expect(scene.list()).toEqual({ out: `${content} ${mode}` });
-});
-
-test('a file of mode 600 loads no native code', () => {
-  const scene = prepare();
-  scene.create(0o600);
-  expect(scene.decrypt({ before: "process.dlopen = () => console.log('loaded');" })).toBe('done');
 });
 
 test.each([
@@ -111,7 +105,7 @@ test.each([
 ])('%s leaves at most a private partial file', (_, meanwhile, left) => {
   const scene = prepare();
   scene.create(0o644);
-  expect(scene.decrypt({ meanwhile })).toBe('');
+  expect(scene.write({ meanwhile })).toBe('');
   expect(scene.list()).toEqual({ out: '3 bytes 644', ...left });
 });
 
@@ -127,7 +121,7 @@ test.each([
 ])('the output %s meanwhile', (_, meanwhile, outcome, files) => {
   const scene = prepare();
   scene.create(0o644);
-  expect(scene.decrypt({ meanwhile })).toContain(outcome);
+  expect(scene.write({ meanwhile })).toContain(outcome);
   expect(scene.list()).toEqual(files);
 });
 
@@ -135,35 +129,19 @@ describe('with several users', () => {
   beforeEach(({ skip }) => skip(process.getuid?.() !== 0, 'only root can become another user'));
   const findOwners = (path: string) => [fs.statSync(path).uid, fs.statSync(path).gid];
 
-  test.each([
-    [ROOT, '600', [BOB, TEAM], [BOB, TEAM]],
-    [ROOT, '640', [BOB, TEAM], [BOB, TEAM]],
-    [ROOT, '644', [BOB, TEAM], [BOB, TEAM]],
-    [ALICE, '640', [ALICE, TEAM], [ALICE, TEAM]],
-    [ALICE, '440', [ALICE, TEAM], [ALICE, TEAM]],
-    [ALICE, '664', [BOB, TEAM], [ALICE, TEAM]],
-    [ALICE, '644', [BOB, STRANGERS], [ALICE, ALICE]],
-    [ALICE, '600', [ALICE, STRANGERS], [ALICE, ALICE]],
-  ])('user %i replaces a file of mode %s and owners %j', (user, mode, owners, expected) => {
+  test('a refusal comes before the work', () => {
     const scene = prepare();
-    scene.create(Number.parseInt(mode, 8), ...owners);
-    expect(scene.decrypt({ before: user === ALICE ? AS_ALICE : '' })).toBe('done');
-    expect([scene.list(), findOwners(scene.out)]).toEqual([{ out: `plaintext ${mode}` }, expected]);
+    scene.create(0o600, BOB, TEAM);
+    const meanwhile = "throw new Error('the work has begun')";
+    expect(scene.write({ before: AS_ALICE, meanwhile })).toContain('cannot keep that owner');
   });
 
-  test.each([
-    ['600', [BOB, TEAM], 'cannot keep that owner'],
-    ['640', [BOB, TEAM], 'cannot keep that owner'],
-    ['660', [BOB, TEAM], 'cannot keep that owner'],
-    ['440', [ALICE, STRANGERS], 'cannot keep its group'],
-    ['664', [ALICE, STRANGERS], 'cannot keep its group'],
-    ['604', [ALICE, STRANGERS], 'cannot keep its group'],
-  ])('a user is refused a file of mode %s and owners %j', (mode, owners, why) => {
+  test('a file that is write-protected meanwhile is refused', () => {
     const scene = prepare();
-    scene.create(Number.parseInt(mode, 8), ...owners);
-    const meanwhile = "throw new Error('the work has begun')";
-    expect(scene.decrypt({ before: AS_ALICE, meanwhile })).toContain(why);
-    expect(scene.list()).toEqual({ out: `3 bytes ${mode}` });
+    scene.create(0o644, ALICE, ALICE);
+    const meanwhile = "fs.chmodSync('out', 0o444)";
+    expect(scene.write({ before: AS_ALICE, meanwhile })).toContain('write-protected');
+    expect(scene.list()).toEqual({ out: '3 bytes 444' });
   });
 
   test("a folder's setgid bit does not change the group of a file", () => {
@@ -171,7 +149,7 @@ describe('with several users', () => {
     fs.chownSync(scene.folder, ROOT, STRANGERS);
     fs.chmodSync(scene.folder, 0o2777);
     scene.create(0o664, ALICE, TEAM);
-    expect(scene.decrypt({ before: AS_ALICE })).toBe('done');
+    expect(scene.write({ before: AS_ALICE })).toBe('done');
     expect(findOwners(scene.out)).toEqual([ALICE, TEAM]);
   });
 
@@ -188,13 +166,13 @@ describe('with several users', () => {
     ['a file that appears in another folder', 0o777, { meanwhile: PLANT }, /taken its place/],
   ])("root refuses another user's plant: %s", (_, folderMode, script, why) => {
     const scene = prepare(folderMode);
-    expect(scene.decrypt(script)).toMatch(why);
+    expect(scene.write(script)).toMatch(why);
     expect(scene.list()).toEqual({ out: '3 bytes 644' });
   });
 
   test("a file of the shared folder's owner is not planted", () => {
     const scene = prepare(0o1777);
     fs.chownSync(scene.folder, BOB, BOB);
-    expect(scene.decrypt({ before: PLANT })).toBe('done');
+    expect(scene.write({ before: PLANT })).toBe('done');
   });
 });
