@@ -1,6 +1,8 @@
 // The `.cfg` files of AWS's Client SDK 5, which its tools write and users also edit by hand.
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
+import { flushFolderSync } from '../core/files/flush.js';
 import { LIMITS } from '../core/limits.js';
 import { readInputFile, unlessMissing, withFile } from '../core/text/input-file.js';
 import { decodeJson } from '../core/text/input-json.js';
@@ -91,8 +93,15 @@ export const formatConfig = (content: ClientConfig): string =>
   `${JSON.stringify(content, null, 4)}\n`;
 
 /** Writes in place, because the file may be mounted into a container or belong to a service. */
-export function writeConfig(path: string, content: ClientConfig): void {
-  withFile(path, 'written', () => writeFileSync(path, formatConfig(content)));
+export function writeConfig(path: string, content: ClientConfig, { flushes }: Layout): void {
+  const written = formatConfig(content);
+  withFile(path, 'written', () => {
+    const before = unlessMissing(() => readFileSync(path, 'utf8'));
+    // `up --cloudhsm` configures at each start
+    if (before === written) return;
+    writeFileSync(path, written, { flush: flushes });
+    if (flushes && before === undefined) flushFolderSync(dirname(path));
+  });
 }
 
 /** AWS's message for a bad value. */

@@ -1,4 +1,3 @@
-import { dirname } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { FileError } from '../core/text/input-file.js';
 import { note, printResult } from '../terminal/output.js';
@@ -13,7 +12,8 @@ import {
   removeFiles,
   removeIfEmpty,
   StagedFiles,
-  writeClientFile,
+  writeInstalledFiles,
+  type ClientFile,
 } from './installed-files.js';
 import {
   COMPONENT_NAMES,
@@ -61,17 +61,14 @@ export async function writeClient(
     missing,
   );
   // services run as other users, and all of them log here
-  createFolder(layout.path('run'), 0o1777);
+  createFolder(layout.path('run'), layout, 0o1777);
   const files = writeConfigs(layout, earlier);
   for (const [name, file] of Object.entries(programs)) files[name] = digestFile(file);
   const record: InstallRecord = { version: 2, ...link, files };
   const content = `${JSON.stringify(record, null, 4)}\n`;
-  using staged = new StagedFiles();
+  using staged = new StagedFiles(layout);
   const written = { [RECORD_FILE]: { content, mode: 0o644 }, ...programs };
-  for (const [name, file] of Object.entries(written)) {
-    createFolder(dirname(layout.path(name)));
-    staged.add(layout.path(name), file);
-  }
+  for (const [name, file] of Object.entries(written)) staged.add(layout.path(name), file);
   // in this order, a later run knows every program that an interrupted one has left
   const unchanged = (name: string): boolean => earlier?.files[name] === files[name];
   removeFiles(
@@ -90,13 +87,15 @@ function writeConfigs(
   earlier: InstallRecord | undefined,
 ): Record<string, string | null> {
   const files: Record<string, null> = {};
+  const created: Record<string, ClientFile> = {};
   for (const component of COMPONENT_NAMES) {
     const name = nameConfig(component);
     const isNew = !isPresent(layout.path(name));
     const content = formatConfig(newConfig(layout, component));
-    if (isNew) writeClientFile(layout.path(name), { content, mode: 0o644 });
+    if (isNew) created[layout.path(name)] = { content, mode: 0o644 };
     if (isNew || isOurs(layout, earlier, name)) files[name] = null;
   }
+  writeInstalledFiles(created, layout);
   return files;
 }
 

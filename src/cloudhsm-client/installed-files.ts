@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
+import { flushFolderSync, flushPathSync } from '../core/files/flush.js';
 import { withFile } from '../core/text/input-file.js';
 import type { InstallRecord, Layout } from './layout.js';
 
@@ -49,34 +50,58 @@ export function isOurs(layout: Layout, record: InstallRecord | undefined, name: 
   return tryOr(() => digest(readFileSync(path)), '') === recorded;
 }
 
+interface Durability {
+  /** whether the changes must survive a power failure */
+  readonly flushes: boolean;
+}
+
 /** Services run as other users, so the mode must not depend on the umask. */
-export function createFolder(path: string, mode = 0o755): void {
+export function createFolder(path: string, { flushes }: Durability, mode = 0o755): void {
   if (existsSync(path)) return;
-  createFolder(dirname(path));
+  createFolder(dirname(path), { flushes });
   withFile(path, 'written', () => mkdirSync(path, { recursive: true }));
   chmodSync(path, mode);
+  if (flushes) flushParents([path]);
 }
 
-export function writeClientFile(path: string, file: ClientFile): void {
-  createFolder(dirname(path));
-  if ('link' in file) withFile(path, 'written', () => symlinkSync(file.link, path));
-  else replaceFile(path, file.content, file.mode);
+function flushParents(paths: readonly string[]): void {
+  for (const folder of new Set(paths.map((path) => dirname(path)))) {
+    withFile(folder, 'written', () => flushFolderSync(folder));
+  }
 }
 
-/** Replaces a file in one step, so that applications keep the library that they have loaded. */
-export function replaceFile(path: string, content: string | Uint8Array, mode: number): void {
-  using staged = new StagedFiles();
-  staged.add(path, { content, mode });
+/**
+ * Replaces each file in one step, so that applications keep the library that they have loaded.
+ * @param files by their absolute paths
+ */
+export function writeInstalledFiles(files: ClientFiles, durability: Durability): void {
+  using staged = new StagedFiles(durability);
+  for (const [path, file] of Object.entries(files)) staged.add(path, file);
   staged.commit();
 }
 
 const nameTemporary = (path: string): string => `${path}.${process.pid}`;
 
+function isInPlace(path: string, file: ClientFile): boolean {
+  if ('link' in file) return readlinkSync(path) === file.link;
+  const found = lstatSync(path);
+  const hasMode = found.isFile() && (found.mode & 0o7777) === file.mode;
+  return hasMode && readFileSync(path).equals(Buffer.from(file.content));
+}
+
 /** Files that are written beside their places, so that a full disk shows before any is replaced. */
 export class StagedFiles implements Disposable {
   readonly #paths: string[] = [];
+  readonly #flushes: boolean;
+
+  constructor({ flushes }: Durability) {
+    this.#flushes = flushes;
+  }
 
   add(path: string, file: ClientFile): void {
+    // `up --cloudhsm` installs at each start, which must not wait for needless flushes
+    if (tryOr(() => isInPlace(path, file), false)) return;
+    createFolder(dirname(path), { flushes: this.#flushes });
     this.#paths.push(path);
     const temporary = nameTemporary(path);
     withFile(path, 'written', () => {
@@ -84,6 +109,7 @@ export class StagedFiles implements Disposable {
       if ('link' in file) return symlinkSync(file.link, temporary);
       writeFileSync(temporary, file.content);
       chmodSync(temporary, file.mode);
+      if (this.#flushes) flushPathSync(temporary);
     });
   }
 
@@ -92,6 +118,7 @@ export class StagedFiles implements Disposable {
     for (const path of this.#paths) {
       withFile(path, 'written', () => renameSync(nameTemporary(path), path));
     }
+    if (this.#flushes) flushParents(this.#paths);
   }
 
   [Symbol.dispose](): void {
@@ -101,12 +128,16 @@ export class StagedFiles implements Disposable {
 
 /** Removes files in the given order, and the folders within the prefix that this leaves empty. */
 export function removeFiles(layout: Layout, names: readonly string[]): void {
+  const removed: string[] = [];
   for (const path of names.map((name) => layout.path(name))) {
     withFile(path, 'written', () => rmSync(path, { force: true }));
+    removed.push(path);
     for (let folder = dirname(path); layout.contains(folder); folder = dirname(folder)) {
       if (!removeIfEmpty(folder)) break;
+      removed.push(folder);
     }
   }
+  if (layout.flushes) flushParents(removed);
 }
 
 export const removeIfEmpty = (folder: string): boolean =>

@@ -5,8 +5,9 @@ import { provideArtifact } from '../native-files/lookup.js';
 import { CLOUDHSM_LIBRARY } from '../protocol/keyspan/cloudhsm-client.js';
 import { usageError } from './cli/context.js';
 import type { SharedOptions } from '../terminal/global-options.js';
+import { writeOutputFile } from '../terminal/file-target.js';
 import { printResult } from '../terminal/output.js';
-import { createFolder, replaceFile, type ClientFiles } from './installed-files.js';
+import { createFolder, type ClientFiles } from './installed-files.js';
 
 const DEFAULT_VERSION = `${CLOUDHSM_LIBRARY.major}.${CLOUDHSM_LIBRARY.minor}.0`;
 
@@ -36,7 +37,7 @@ export async function printJar(options: JarOptions): Promise<number> {
   const original = await provideArtifact('jce');
   if (copyTo === undefined) return printResult(options, { path: original }, original);
   const path = join(resolve(copyTo), name);
-  createFolder(resolve(copyTo));
-  replaceFile(path, readFileSync(original), 0o644);
+  createFolder(resolve(copyTo), { flushes: true });
+  writeOutputFile(path, readFileSync(original), { mode: 0o644 });
   return printResult(options, { path }, path);
 }

@@ -19,7 +19,7 @@ export async function openJceClient(home: Home): Promise<JceClient> {
   const prefix = mkdtempSync(join(home.public, 'jce-'));
   const remove = (): void => rmSync(prefix, { recursive: true, force: true });
   try {
-    const user = await installConfigured(new Layout(prefix), home, ['jce']);
+    const user = await installConfigured(new Layout(prefix, { isTemporary: true }), home, ['jce']);
     const login = user && { HSM_USER: user.username, HSM_PASSWORD: user.password };
     return {
       properties: { 'keyspan.cloudhsm.prefix': prefix, ...login },

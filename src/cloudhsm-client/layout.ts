@@ -29,10 +29,13 @@ export const nameConfig = (component: Component): string => `etc/cloudhsm-${comp
 /** The paths of AWS's client under a prefix. */
 export class Layout {
   readonly prefix: string;
+  /** whether its files must survive a power failure */
+  readonly flushes: boolean;
 
-  constructor(prefix: string) {
+  constructor(prefix: string, { isTemporary = false } = {}) {
     if (prefix === '') throw new KeyspanError('KeyspanUsage', '--prefix is empty');
     this.prefix = resolve(prefix);
+    this.flushes = !isTemporary;
     if (/[\r\n]/.test(this.prefix))
       throw new KeyspanError('KeyspanUsage', '--prefix must not contain a line break');
   }

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
 import { provideArtifact } from '../native-files/lookup.js';
 import { readVariable, type Environment } from '../core/processes/environment.js';
-import { writeClientFile, type ClientFiles } from './installed-files.js';
+import { writeInstalledFiles, type ClientFiles } from './installed-files.js';
 import type { Layout } from './layout.js';
 import { askOpenSsl, listModuleFolders } from './openssl-folders.js';
 
@@ -65,6 +65,7 @@ export async function linkIntoOpenSsl(
       if (!links.has(name)) links.set(name, resolve(usual, name));
     }
   }
-  for (const [name, link] of links) writeClientFile(join(folder, name), { link });
+  const files = [...links].map(([name, link]) => [join(folder, name), { link }] as const);
+  writeInstalledFiles(Object.fromEntries(files), layout);
   return { [variable]: folder };
 }

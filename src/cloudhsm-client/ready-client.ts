@@ -3,12 +3,12 @@ import { readFileSync, rmSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { KeyspanError } from '../core/errors.js';
 import { readVariable, type Environment } from '../core/processes/environment.js';
-import type { Home } from '../core/home-paths.js';
+import { isEphemeral, type Home } from '../core/home-paths.js';
 import { callOperator } from '../installation/operator-client.js';
 import { COMPONENTS } from './components.js';
 import { configure } from './configure/configure.js';
 import { writeClient } from './install.js';
-import { writeClientFile } from './installed-files.js';
+import { writeInstalledFiles } from './installed-files.js';
 import { CA_FILE, COMPONENT_NAMES, Layout, type Component, readInstallRecord } from './layout.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import { namesAnotherHome } from '../home/home-processes.js';
@@ -45,7 +45,8 @@ function describeNoExec({ prefix, isInHome }: Layout): string {
 }
 
 /** Where `keyspan up --cloudhsm` keeps the client. */
-export const findHomeClient = (home: Home): Layout => new Layout(join(home.public, 'cloudhsm'));
+export const findHomeClient = (home: Home): Layout =>
+  new Layout(join(home.public, 'cloudhsm'), { isTemporary: isEphemeral(home) });
 
 /** Removes the client that came with a copy of a home, because it leads to the original. */
 export function removeCopiedClient(home: Home): void {
@@ -100,7 +101,8 @@ export async function installConfigured(
   }
   const options = { prefix: layout.prefix, home: home.root, components };
   await writeClient(layout, options);
-  writeClientFile(layout.path(CA_FILE), { content: readFileSync(home.customerCa), mode: 0o644 });
+  const ca = { content: readFileSync(home.customerCa), mode: 0o644 };
+  writeInstalledFiles({ [layout.path(CA_FILE)]: ca }, layout);
   for (const component of components)
     await configure({ layout, component }, { clusterId: cluster.id });
   return cryptoUser;

@@ -15,5 +15,5 @@ export async function installTemporaryClient(
   const { prepareClient } = await import('./ready-client.js');
   // it holds no secret, and a server's workers may run as another user
   chmodSync(clientPrefix, 0o755);
-  return await prepareClient(new Layout(clientPrefix), home, env);
+  return await prepareClient(new Layout(clientPrefix, { isTemporary: true }), home, env);
 }

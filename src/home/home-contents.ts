@@ -9,6 +9,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tryOr } from '../core/fallback.js';
+import { flushFolderSync } from '../core/files/flush.js';
 import {
   INTENTS_FOLDER,
   isIntentFile,
@@ -37,6 +38,7 @@ const CERTIFICATE =
   /^(customerCA|root|cluster-\w+|AWS_\w+-G1|liquid_security_certificate)\.crt(\.new)?$/;
 const SECRET = /^(installation\.key(\.[0-9a-f]{12})?|root\.key|console\.json|copied-records)$/;
 const REPLACED = /^root\.(crt|key)\.replaced-[0-9a-f]{12}$/;
+const BUNDLE = /^ca-bundle-[0-9a-f]{16}\.pem(\.[0-9a-f]{8})?$/;
 const ADDRESSES = /^hsm-addresses\.json(\.new)?$/;
 /** The home's own PKCS #11 module, and the folders of JCE providers and of `--cloudhsm`. */
 const CLIENT = /^(libkeyspan_home\w*\.so(\.[0-9a-f]{8})?|jce-[A-Za-z0-9]{6}|cloudhsm)$/;
@@ -54,7 +56,7 @@ const FOLDERS: ReadonlyMap<string, Names> = new Map<string, Names>([
   ['secrets', isSecret],
   [
     'public',
-    (name) => [CERTIFICATE, REPLACED, ADDRESSES, CLIENT].some((names) => names.test(name)),
+    (name) => [CERTIFICATE, REPLACED, BUNDLE, ADDRESSES, CLIENT].some((names) => names.test(name)),
   ],
   ['store', (name) => STORE.test(name) || isKeptFile(name)],
   // these are folders
@@ -150,6 +152,12 @@ export function removeHome(home: Home): string[] {
   }
   removeEmpty(home.root);
   return list(home.root).filter((name) => !LOCK_FILES.test(name));
+}
+
+/** Keeps a power failure from undoing `removeHome`. A folder that is left may be another disk. */
+export function flushRemoval(home: Home): void {
+  const folders = [...listFolders(home), home.root, dirname(home.root)];
+  for (const folder of folders.filter(isFolder)) flushFolderSync(folder);
 }
 
 /** The folders that are links into the shared directory if a home is one of several machines. */

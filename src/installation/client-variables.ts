@@ -1,8 +1,10 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../client/client.js';
+import { tryOr } from '../core/fallback.js';
+import { flushPathSync } from '../core/files/flush.js';
 import { readVariable } from '../core/processes/environment.js';
-import { CLIENT_DIR, type Home } from '../core/home-paths.js';
+import { CLIENT_DIR, isEphemeral, type Home } from '../core/home-paths.js';
 import type { CredentialsDocument } from '../protocol/keyspan/credential-actions.js';
 import type { DefaultToken, InstallationStatus } from '../protocol/keyspan/operator.js';
 import { leaveToOwner } from '../home/home-owner.js';
@@ -95,7 +97,10 @@ export function writeClusterCa(
 ): string {
   if (trustAnchor === undefined) return home.customerCa;
   const path = join(home.public, `${cluster}.crt`);
-  writeFileSync(path, trustAnchor);
+  if (tryOr(() => readFileSync(path, 'utf8'), undefined) === trustAnchor) return path;
+  const flush = !isEphemeral(home);
+  writeFileSync(path, trustAnchor, { flush });
+  if (flush) flushPathSync(home.public);
   leaveToOwner(path);
   return path;
 }

@@ -1,9 +1,9 @@
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryOr } from '../core/fallback.js';
-import { replaceFile } from './build.js';
+import { replaceAtomically } from '../core/files/atomic-file.js';
 import { provideArtifact } from './lookup.js';
-import type { Home } from '../core/home-paths.js';
+import { isEphemeral, type Home } from '../core/home-paths.js';
 import { leaveToOwner } from '../home/home-owner.js';
 import { applicationSocket } from './client-module.js';
 
@@ -18,7 +18,11 @@ export async function provideHomeModule(home: Home, user?: string): Promise<stri
   const content = readFileSync(await provideArtifact('module'));
   const path = join(home.public, `libkeyspan_home${user ? `_${user}` : ''}.so`);
   if (tryOr(() => readFileSync(path).equals(content), false)) return path;
-  replaceFile(path, content);
+  replaceAtomically(path, content, {
+    mode: 0o755,
+    hasOtherWriters: true,
+    flush: !isEphemeral(home),
+  });
   leaveToOwner(path);
   return path;
 }

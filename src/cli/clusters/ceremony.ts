@@ -1,7 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { createFlushedFolder, flushFolderSync, flushPathSync } from '../../core/files/flush.js';
 import { packageFile } from '../../core/package-file.js';
 import { isOnPath } from '../../core/processes/environment.js';
 import { findHome } from '../../home/find-home.js';
@@ -43,7 +44,7 @@ async function rehearse(options: CeremonyOptions): Promise<number> {
   }
   const { env } = await awsEnvironment(options);
   const folder = resolve(options.folder ?? '.');
-  mkdirSync(folder, { recursive: true });
+  createFlushedFolder(folder);
   note(line`Keys and certificates are written to ${folder}.`);
   const programs = mkdtempSync(join(tmpdir(), 'keyspan-programs-'));
   try {
@@ -60,5 +61,13 @@ async function rehearse(options: CeremonyOptions): Promise<number> {
     });
   } finally {
     rmSync(programs, { recursive: true, force: true });
+    flushResults(folder);
   }
+}
+
+/** The cluster is of no use without its CA. The folder may also have the user's own files. */
+function flushResults(folder: string): void {
+  const names = readdirSync(folder).filter((name) => /^(customerCA\.|cluster-\w+_)/.test(name));
+  for (const name of names) flushPathSync(join(folder, name));
+  flushFolderSync(folder);
 }

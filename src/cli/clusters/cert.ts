@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { createFlushedFolder } from '../../core/files/flush.js';
 import { tryOr } from '../../core/fallback.js';
 import { findHome } from '../../home/find-home.js';
-import { withFileAsync } from '../../core/text/input-file.js';
+import { withFile } from '../../core/text/input-file.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Command } from '../command.js';
 import { writeOutputFile } from '../../terminal/file-target.js';
@@ -71,7 +71,7 @@ async function signCsr(
     const message = `${files.trustAnchor} belongs to another CA. Choose a directory with --out.`;
     throw new KeyspanError('KeyspanUsage', message);
   }
-  await withFileAsync(out, 'written', () => mkdir(out, { recursive: true }));
+  withFile(out, 'written', () => createFlushedFolder(out));
   writeOutputFile(files.signedCert, signed.signedCert, { mode: 0o644 });
   writeOutputFile(files.trustAnchor, signed.trustAnchor, { mode: 0o644 });
   return printResult(options, files, Object.values(files).join('\n'));

@@ -3,10 +3,11 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArn } from '../../core/arn.js';
+import { flushPathSync } from '../../core/files/flush.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Home } from '../../core/home-paths.js';
+import { isEphemeral, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificates } from '../../core/text/input-keys.js';
@@ -159,7 +160,9 @@ function removeRoleCertificates(home: Home, isRevoked: (path: string) => boolean
   for (const name of readdirSync(home.secrets)) {
     const folder = join(home.secrets, name);
     const path = join(folder, CERTIFICATE_FILE);
-    if (existsSync(path) && isRevoked(path)) rmSync(folder, { recursive: true });
+    if (!existsSync(path) || !isRevoked(path)) continue;
+    rmSync(folder, { recursive: true });
+    if (!isEphemeral(home)) flushPathSync(home.secrets);
   }
 }
 
@@ -172,8 +175,10 @@ async function replaceOwnCopy(
   removeRoleCertificates(home, isRevoked);
   if (!isRevoked(home.clientCertificate)) return;
   const issued = await issueReplacement(home, principal);
-  writeFileSync(home.clientKey, issued.privateKey, { mode: 0o600 });
-  writeFileSync(home.clientCertificate, issued.certificate);
+  // in place, so that the files keep their owner; a start replaces a pair that does not match
+  const flush = !isEphemeral(home);
+  writeFileSync(home.clientKey, issued.privateKey, { mode: 0o600, flush });
+  writeFileSync(home.clientCertificate, issued.certificate, { flush });
   note(line`That was this home's own certificate, so ${home.clientCertificate} is now a new one.`);
 }
 

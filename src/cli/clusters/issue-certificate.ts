@@ -1,16 +1,16 @@
 // `keyspan cert issue`.
 import { existsSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CLIENT_FILES,
   objectToTunnelUrl,
   type InstallationFile,
 } from '../../client/remote/client-folder.js';
+import { createFlushedFolder } from '../../core/files/flush.js';
 import { KeyspanError } from '../../core/errors.js';
 import type { Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
-import { withFileAsync } from '../../core/text/input-file.js';
+import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { CertificateDocument } from '../../protocol/keyspan/credential-actions.js';
@@ -53,7 +53,7 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
   const endpoint = given ?? tunnel ?? status.endpoints.aws;
   if (existsSync(out)) {
     // this fails if the path is not a folder
-    await createFolder(out);
+    createFolder(out);
     requireReplaceable(out);
   }
   if (given === undefined)
@@ -62,7 +62,7 @@ async function issueFolder(options: IssueOptions, out: string): Promise<number> 
   const replaced = await preserveCertificate(home, out);
   const issued = await requestCertificate(keepsLimit ? { ...options, kmsOnly: true } : options);
   const cluster = status.cluster?.id;
-  const files = await writeFolder(out, issued, {
+  const files = await Promise.try(writeFolder, out, issued, {
     version: 1,
     endpoint,
     region: status.region,
@@ -128,16 +128,16 @@ async function revokeUnused(home: Home, { certificate }: CertificateDocument): P
   await callOperator(home, 'CertificateRevoke', { certificate }).catch(() => undefined);
 }
 
-async function createFolder(folder: string): Promise<void> {
-  await withFileAsync(folder, 'written', () => mkdir(folder, { recursive: true }));
+function createFolder(folder: string): void {
+  withFile(folder, 'written', () => createFlushedFolder(folder));
 }
 
-async function writeFolder(
+function writeFolder(
   folder: string,
   issued: CertificateDocument,
   installation: InstallationFile,
-): Promise<Record<keyof typeof CLIENT_FILES, string>> {
-  await createFolder(folder);
+): Record<keyof typeof CLIENT_FILES, string> {
+  createFolder(folder);
   const files = {
     certificate: join(folder, CLIENT_FILES.certificate),
     privateKey: join(folder, CLIENT_FILES.privateKey),

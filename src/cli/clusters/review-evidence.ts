@@ -1,7 +1,8 @@
 // The evidence of a review as a folder.
-import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
+import { readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { createFlushedFolder, flushPathSync } from '../../core/files/flush.js';
 import { LIMITS } from '../../core/limits.js';
 import { readInputBytes, toFileError, withFile } from '../../core/text/input-file.js';
 import { decodeText, InputError, normalizeLineEnds } from '../../core/text/input-text.js';
@@ -53,7 +54,7 @@ export function listInputs(folder: string): string[] {
 
 /** The files get the installation's time, so that a review of the folder has the same result. */
 export function saveFolder(folder: string, files: readonly EvidenceFile[]): void {
-  withFile(folder, 'written', () => mkdirSync(folder, { recursive: true }));
+  withFile(folder, 'written', () => createFlushedFolder(folder));
   const other = listNames(folder).find((name) => !files.some((file) => file.name === name));
   if (other !== undefined) {
     const message = line`${folder} already has ${other}, which would be mixed with the evidence.`;
@@ -62,5 +63,6 @@ export function saveFolder(folder: string, files: readonly EvidenceFile[]): void
   for (const { name, text, atMs } of files) {
     writeOutputFile(join(folder, name), text);
     utimesSync(join(folder, name), atMs / 1_000, atMs / 1_000);
+    flushPathSync(join(folder, name));
   }
 }

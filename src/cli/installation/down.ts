@@ -2,8 +2,14 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname, parse, resolve } from 'node:path';
 import { deadlineIn } from '../../core/deadline.js';
 import { KeyspanError } from '../../core/errors.js';
-import { listLinks, listUnrelatedEntries, isHome, removeHome } from '../../home/home-contents.js';
-import { homeDirectory, type Home } from '../../core/home-paths.js';
+import {
+  flushRemoval,
+  listLinks,
+  listUnrelatedEntries,
+  isHome,
+  removeHome,
+} from '../../home/home-contents.js';
+import { homeDirectory, isEphemeral, type Home } from '../../core/home-paths.js';
 import { findHome } from '../../home/find-home.js';
 import { findService } from '../../home/service.js';
 import { line } from '../../core/text/printable-text.js';
@@ -61,7 +67,9 @@ async function down(options: DownOptions): Promise<number> {
   }
   const service = findService(home);
   const links = options.delete ? listLinks(home) : [];
+  const isTemporary = isEphemeral(home);
   const { stopped, isDeleted, left } = await (options.delete ? stopAndDelete : stopOnly)(options);
+  if (isDeleted && !isTemporary) flushRemoval(home);
   if (options.json) printJson({ state: 'STOPPED', ...(isDeleted && { deleted: true }) });
   else if (isDeleted) {
     const extent = links.length > 0 ? 'without what it had linked' : 'with all its keys';

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readlinkSync } from 'node:fs';
+import { existsSync, readlinkSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { formatBase64 } from '../../core/bytes.js';
+import { createFlushedFolder } from '../../core/files/flush.js';
 import { KeyspanError } from '../../core/errors.js';
 import { tryOr } from '../../core/fallback.js';
 import { LIMITS } from '../../core/limits.js';
@@ -101,7 +102,7 @@ async function readOrCreateRoot(path: string): Promise<Buffer> {
     const root = await makeRoot();
     // if another command creates the root first, that root is used
     const isCreated = withFile(path, 'written', () => {
-      mkdirSync(dirname(path), { recursive: true });
+      createFlushedFolder(dirname(path));
       return createExclusively(followLink(path), root);
     });
     if (isCreated) note(`created the root ${path}`);

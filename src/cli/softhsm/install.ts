@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { flushFolderSync, flushPathSync } from '../../core/files/flush.js';
 import { examineLibrary } from '../../core/pkcs11-libraries/watched-library.js';
 import { readVariable } from '../../core/processes/environment.js';
 import { installCommand } from '../../core/packaging/package-manager.js';
@@ -27,7 +28,7 @@ import {
   compileSwitchLibrary,
   provideWatchingModule,
 } from '../../native-files/redirect-libraries.js';
-import { replaceFile } from '../../cloudhsm-client/installed-files.js';
+import { writeInstalledFiles } from '../../cloudhsm-client/installed-files.js';
 import { trySetupCommand } from '../../installation/softhsm/setup-command.js';
 import { note, printResult } from '../../terminal/output.js';
 
@@ -45,7 +46,8 @@ export async function install(options: InstallOptions): Promise<number> {
   checkReplaceable(files);
   const module = readFileSync(await provideWatchingModule(examineLibrary(files.path)));
   chmodSync(await compileSwitchLibrary(files), 0o644);
-  replaceFile(files.module, module, 0o644);
+  flushPathSync(files.switch);
+  writeInstalledFiles({ [files.module]: { content: module, mode: 0o644 } }, { flushes: true });
   if (!files.isInstalled) {
     divert('--add', files, options);
     rmSync(files.real, { force: true });
@@ -55,6 +57,7 @@ export async function install(options: InstallOptions): Promise<number> {
     symlinkSync(basename(files.switch), link);
     renameSync(link, files.path);
   }
+  flushFolderSync(dirname(files.path));
   // an installation answers only for the library that its HSMs use
   const variable = hasUsualPlace(files) ? '' : line` and KEYSPAN_HSM_MODULE=${files.path}`;
   const text =
@@ -72,6 +75,7 @@ export function uninstall(options: InstallOptions): number {
   if (files.isInstalled) restoreLibrary(files);
   divert('--remove', files, options);
   for (const path of [files.real, files.module, files.switch]) rmSync(path, { force: true });
+  flushFolderSync(dirname(files.path));
   return printResult(options, { library: files.path }, line`Removed Keyspan from ${files.path}.`);
 }
 

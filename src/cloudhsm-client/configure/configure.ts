@@ -94,7 +94,11 @@ async function changeFile(tool: Tool, edit: Edit, given: ConfigureOptions): Prom
     log_interval: given.logRotation,
   });
   const clusters = await edit(tool, before.clusters, given);
-  writeConfig(path, { ...before, clusters, logging: { ...before.logging, ...logging } });
+  writeConfig(
+    path,
+    { ...before, clusters, logging: { ...before.logging, ...logging } },
+    tool.layout,
+  );
   for (const caveat of listCaveats(given)) note(`warning: ${caveat}`);
 }
 

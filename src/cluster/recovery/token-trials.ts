@@ -2,6 +2,7 @@
 import { mkdir, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isKeyspanError, KeyspanError, type ErrorCode } from '../../core/errors.js';
+import { flushPath } from '../../core/files/flush.js';
 import { hasFreeSpace } from '../../core/files/free-space.js';
 import { TRIAL_FOLDER, type Home } from '../../core/home-paths.js';
 import { newHsmId, type HsmId } from '../../core/ids.js';
@@ -128,6 +129,8 @@ export class TokenTrials {
         return await run({ ...usual, ...logs, directory, socket, serial: null, flushes: false });
       } finally {
         await this.#clear();
+        // the copy has the token's keys
+        if (usual.flushes) await flushPath(this.#options.home.hsms);
         await rm(socket, { force: true });
       }
     });

@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId, HsmId } from '../../core/ids.js';
-import type { Home } from '../../core/home-paths.js';
+import { flushPath } from '../../core/files/flush.js';
+import { isEphemeral, type Home } from '../../core/home-paths.js';
 import { getApplicationSocket, getPartitionDirectory } from '../../protocol/hsm-launch.js';
 import { permitFilePath } from '../../core/processes/permit-file.js';
 import { killLeftover } from '../supervision/process.js';
@@ -71,15 +72,22 @@ export class LocalHost implements HsmHost {
     // an interrupted recovery may have set an earlier directory aside
     const path = `${directory}.damaged-${Date.now()}`;
     await rename(directory, path);
+    await this.#flushNames();
     return path;
   }
 
   async erase(hsm: HsmId): Promise<boolean> {
     await this.killLeftover(hsm);
     await removeLargeFolder(join(this.#home.hsms, hsm));
+    await this.#flushNames();
     const socket = getHsmSocket(this.#home, hsm);
     const paths = [socket, getApplicationSocket(socket), permitFilePath(socket)];
     for (const path of paths) await rm(path, { force: true });
     return true;
+  }
+
+  /** Otherwise a power failure could bring a token back, with its keys. */
+  async #flushNames(): Promise<void> {
+    if (!isEphemeral(this.#home)) await flushPath(this.#home.hsms);
   }
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { tryOr } from '../fallback.js';
-import { flushPathSync } from './flush.js';
+import { flushFolderSync } from './flush.js';
 
 interface ReplaceOptions {
   readonly mode?: number;
@@ -36,5 +36,5 @@ export function replaceAtomically(
     tryOr(() => rmSync(draft), undefined);
     throw error;
   }
-  if (flush) flushPathSync(dirname(path));
+  if (flush) flushFolderSync(dirname(path));
 }

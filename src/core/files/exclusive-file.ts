@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { linkSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { flushPathSync } from './flush.js';
+import { flushFolderSync } from './flush.js';
 
 /**
  * Creates a private file unless it exists. If several processes do so at once, one succeeds, and
@@ -19,12 +19,13 @@ export function createExclusively(
     writeFileSync(draft, content, { mode: 0o600, flag: 'wx', flush });
     // unlike a rename, a link never replaces a file that another process has just created
     linkSync(draft, path);
-    if (flush) flushPathSync(dirname(path));
-    return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
     throw error;
   } finally {
     rmSync(draft, { force: true });
   }
+  // only now, or a power failure would bring the draft back, with the same secret
+  if (flush) flushFolderSync(dirname(path));
+  return true;
 }

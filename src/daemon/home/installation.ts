@@ -25,8 +25,7 @@ import { KEYSPACE } from '../../store/keyspace.js';
 import type { Store } from '../../store/store.js';
 import { decodeValue, encodeValue } from '../../store/value.js';
 import type { DaemonConfig } from '../config.js';
-import { tryOr } from '../../core/fallback.js';
-import { flushPathSync } from '../../core/files/flush.js';
+import { flushFolderSync, flushPathSync } from '../../core/files/flush.js';
 import { readMemoryKills } from '../../core/processes/memory-kills.js';
 import { describeProcess, findDaemon, findOwnProcess } from '../../home/home-processes.js';
 import { inUse } from './store-folder.js';
@@ -75,8 +74,7 @@ export async function prepareHome(config: DaemonConfig): Promise<void> {
 
 function flushFolders({ root }: Home): void {
   flushPathSync(root);
-  // this user may not be allowed to open the folder around the home
-  tryOr(() => flushPathSync(dirname(root)), undefined);
+  flushFolderSync(dirname(root));
 }
 
 /**

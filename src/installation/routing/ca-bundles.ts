@@ -4,7 +4,8 @@ import { hash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
-import { replaceWithContent } from '../../core/files/content-to-file.js';
+import { replaceAtomically } from '../../core/files/atomic-file.js';
+import { isEphemeral, newHome } from '../../core/home-paths.js';
 import { readVariable, type Environment } from '../../core/processes/environment.js';
 import { withFile } from '../../core/text/input-file.js';
 import { line } from '../../core/text/printable-text.js';
@@ -71,7 +72,10 @@ function writeBundle(ownCa: string, others: readonly string[]): string {
   const content = [readFileSync(ownCa, 'utf8').trim(), ...others, ''].join('\n');
   const path = join(dirname(ownCa), `ca-bundle-${hash('sha256', content).slice(0, 16)}.pem`);
   if (existsSync(path)) return path;
-  withFile(path, 'written', () => replaceWithContent(content, { path, name: path }));
+  const flush = !isEphemeral(newHome(dirname(dirname(ownCa))));
+  withFile(path, 'written', () =>
+    replaceAtomically(path, content, { flush, hasOtherWriters: true }),
+  );
   leaveToOwner(path);
   return path;
 }

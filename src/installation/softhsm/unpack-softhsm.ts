@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { KeyspanError } from '../../core/errors.js';
+import { createFlushedFolder, flushFolderSync, flushTree } from '../../core/files/flush.js';
 import { packageFile } from '../../core/package-file.js';
 import { nameCacheFiles, type SoftHsmCache } from '../../core/pkcs11-libraries/softhsm-cache.js';
 import { line } from '../../core/text/printable-text.js';
@@ -49,7 +50,9 @@ export function unpackSoftHsm(cache: SoftHsmCache): void {
     chmodSync(util, 0o755);
     // fails if a library is missing, or if the cache is mounted with `noexec`
     runSetupCommand([util, '--version']);
+    flushTree(copy.folder);
     moveIntoPlace(copy, cache);
+    flushFolderSync(dirname(cache.folder));
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
@@ -57,7 +60,7 @@ export function unpackSoftHsm(cache: SoftHsmCache): void {
 
 function createScratchFolder({ folder }: SoftHsmCache): string {
   try {
-    mkdirSync(dirname(folder), { recursive: true });
+    createFlushedFolder(dirname(folder));
     return realpathSync(mkdtempSync(`${folder}.`));
   } catch (cause) {
     const message = line`${folder} cannot be written: set XDG_CACHE_HOME to another directory.`;

@@ -14,6 +14,8 @@ import {
 import { dirname, join, relative } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
+import { mountLoopDisk } from '../../support/faults/loop-disk.js';
+import { expectFlushed } from '../../support/faults/power-failure.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const USUAL = '/usr/lib/softhsm/libsofthsm2.so';
@@ -31,10 +33,12 @@ function write(path: string, content: string | Buffer): void {
 
 /** A machine without SoftHSM2, a network or package lists. Only its folder is writable. */
 class Machine {
-  readonly folder = temporaryDirectory();
-  readonly caches = join(this.folder, '.cache/keyspan');
+  readonly folder: string;
+  readonly caches: string;
 
-  constructor() {
+  constructor(folder = temporaryDirectory()) {
+    this.folder = folder;
+    this.caches = join(folder, '.cache/keyspan');
     const apt = join(this.folder, 'apt');
     write(`${apt}/sources.list`, `deb [trusted=yes] copy:${this.folder}/archive ./\n`);
     write(`${apt}/status`, '');
@@ -106,6 +110,15 @@ class Machine {
 }
 
 describe('without SoftHSM2', { tags: 'debian' }, () => {
+  test('the unpacked copy survives a power failure', { tags: 'loop-disk' }, async () => {
+    const disk = await mountLoopDisk();
+    const machine = new Machine(disk.folder);
+    machine.publishSoftHsm();
+    machine.run('keyspan doctor --fix');
+    const [cache] = readdirSync(machine.caches).filter((name) => name.startsWith('softhsm'));
+    await expectFlushed(disk, join('.cache/keyspan', cache));
+  });
+
   test('doctor --fix unpacks it with the libraries that it needs, and everything finds it', () => {
     const machine = new Machine();
     machine.publishSoftHsm();

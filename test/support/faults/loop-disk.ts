@@ -12,11 +12,11 @@ async function format(image: string, size: string): Promise<void> {
   await run('mkfs.ext4', ['-q', '-b', '4096', '-i', '8192', image]);
 }
 
-/** `noauto_da_alloc` stops ext4 from flushing a rewritten file on its own. */
+/** The options stop ext4 from flushing a rewritten file, and its journal, on its own. */
 async function mount(image: string): Promise<string> {
   const folder = `${image}.mounted`;
   mkdirSync(folder);
-  await run('mount', ['-o', 'loop,noauto_da_alloc', image, folder]);
+  await run('mount', ['-o', 'loop,noauto_da_alloc,commit=300', image, folder]);
   onTestFinished(async () => void (await run('umount', ['--lazy', folder])));
   return folder;
 }
