@@ -7,7 +7,7 @@ export const fsyncInThread = promisify(fsync);
 
 /** The path was deleted in the meantime, or its file system cannot flush it. */
 const HARMLESS_CODES = ['ENOENT', 'EINVAL', 'ENOTSUP'];
-/** A user may write to a folder without the right to open it, and file systems refuse in many ways. */
+/** A user may write to a folder that they cannot open, and file systems refuse in many ways. */
 const HARMLESS_FOLDER_CODES = [...HARMLESS_CODES, 'EACCES', 'EPERM', 'EBADF', 'EISDIR', 'ENOSYS'];
 
 const hasCode = (error: unknown, codes: readonly string[]): boolean =>
@@ -31,7 +31,7 @@ function flushSync(path: string, harmless: readonly string[]): void {
   }
 }
 
-/** Flushes a file, or the list of names in a folder of the home, without blocking the event loop. */
+/** Flushes a file, or the names in a folder of the home, without blocking the event loop. */
 export const flushPath = (path: string): Promise<void> => flush(path, HARMLESS_CODES);
 export const flushPathSync = (path: string): void => flushSync(path, HARMLESS_CODES);
 

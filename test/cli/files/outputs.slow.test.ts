@@ -93,7 +93,7 @@ afterAll(async () => {
 
 const XKS_CHECK = 'keyspan xks check $XKS --credential $IN/credential --ca $KEYSPAN_CA --key none';
 
-/** A command, the mode that it leaves of 664, and its file. A verdict may fail, and still reports. */
+/** A command, the mode that it leaves of 664, and its file. A failed verdict still reports. */
 const OUTPUTS: readonly (readonly [line: string, mode: string, file?: string])[] = [
   ['keyspan encrypt out --key app -o out', '644'],
   ['keyspan decrypt $IN/sealed -o out', '644'],
@@ -157,7 +157,8 @@ test.for([
     `${CLIENT} uninstall --prefix new/client`,
   ],
   [
-    'install -D $SOFTHSM usr/lib/softhsm/libsofthsm2.so; sync -f .; keyspan softhsm install --prefix .',
+    'install -D $SOFTHSM usr/lib/softhsm/libsofthsm2.so; sync -f .',
+    'keyspan softhsm install --prefix .',
     'keyspan softhsm uninstall --prefix .',
   ],
 ])('a power failure does not undo %s', async (lines) => {

@@ -1,4 +1,4 @@
-// The rules that both writers share. test/cli/files/outputs.slow.test.ts takes each command to them.
+// The rules of both writers. test/cli/files/outputs.slow.test.ts has a row for each command.
 import * as fs from 'node:fs';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { loadKoffiBinary } from '../../../src/core/files/optional-package.js';
