@@ -181,7 +181,7 @@ export const ERRORS = {
   StoreVersion: 'the store was written by a newer version of Keyspan',
   // the installation
   KeyspanAccountBypassed:
-    'a test ran in the account of an ended test, or in the shared one instead of its own',
+    "a test used an ended test's account, the shared one instead of its own, or yours on AWS",
   KeyspanBackupRefused: 'the backup is truncated, altered, or encrypted with another key',
   KeyspanConfig: 'the configuration or the home cannot be used',
   KeyspanConnection: 'the connection failed or was lost',
