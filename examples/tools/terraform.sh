@@ -2,6 +2,16 @@
 # Runs Terraform against Keyspan, and leaves your state and your backend alone.
 # Run it in your configuration's folder, after `keyspan up --detach`: bash terraform.sh apply
 set -euo pipefail
+
+# A saved plan, which is a zip file, has its own backend.
+for word; do
+  if [[ $word =~ ^--?(out|state|state-out|backup|backend-config|chdir)(=|$) ]] ||
+    { [[ -f $word ]] && cmp -s -n 2 "$word" <(echo PK); }; then
+    echo "terraform.sh takes no saved plan, other state or other folder. Leave out $word." >&2
+    exit 2
+  fi
+done
+
 variables=$(keyspan env)
 eval "$variables"
 
@@ -25,6 +35,8 @@ provider "aws" {
   access_key = "$AWS_ACCESS_KEY_ID"
   secret_key = "$AWS_SECRET_ACCESS_KEY"
   endpoints {}
+
+  allowed_account_ids = null
 }
 END
 terraform init -input=false -reconfigure > /dev/null

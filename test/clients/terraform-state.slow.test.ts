@@ -91,6 +91,7 @@ async function createProject(scene: S3Scene, backend: string, resources: string)
     }
     provider "aws" {
       region = "eu-west-1"
+      allowed_account_ids = ["111122223333"]
       endpoints {
         kms = "${url}"
         sts = "${url}"
@@ -137,3 +138,20 @@ test('the script sets the proxy for a bucket, and keeps its own state', PATIENT,
   expect(await shell.run(LIST_FILES)).toBe(before);
   expect(requests).toEqual([]);
 });
+
+test.for(['apply saved', 'plan -out=saved', 'apply -state ../states/own'])(
+  'the script refuses `%s`, which may lead to the real state',
+  PATIENT,
+  async (words) => {
+    await using scene = await S3Scene.open();
+    const backend = 'backend "local" { path = "TOP/states/own" }';
+    const { shell } = await createProject(scene, backend, 'resource "terraform_data" "new" {}');
+    await shell.run(`cd app; terraform init
+      terraform plan -refresh=false -target terraform_data.new -out=saved`);
+    const before = await shell.run(LIST_FILES);
+
+    const { stdout } = await shell.start(`cd app; bash terraform.sh ${words}`).ended;
+    expect(await shell.run(LIST_FILES)).toBe(before);
+    expect(stdout).toContain('takes no saved plan');
+  },
+);
