@@ -93,8 +93,9 @@ test("stops a module's clients, and leaves mocks and other servers alone", MANY_
     'account TrentService.ListAliases',
     'other TrentService.GenerateRandom',
     'account TrentService.CreateKey',
+    'account TrentService.DisableKey',
   ]);
-  expect(verdicts, output).toHaveLength(29);
+  expect(verdicts, output).toHaveLength(30);
   expect(verdicts, output).toEqual(
     verdicts.map(({ name }) => ({
       name,
@@ -117,7 +118,7 @@ test('with --per-service, stops only the services that go to Keyspan', MANY_STEP
   ]);
 });
 
-test("the hooks for node:test point a module's client at Keyspan", MANY_STEPS, async () => {
+test("the recipe for node:test points a module's client at Keyspan", MANY_STEPS, async () => {
   const folder = temporaryDirectory();
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(packageFile('.'), join(folder, 'node_modules/keyspan'));
@@ -125,7 +126,8 @@ test("the hooks for node:test point a module's client at Keyspan", MANY_STEPS, a
   const blocks = blocksByHeading('docs/guides/test-kits.md', 'js');
   write(
     join(folder, 'app.mjs'),
-    "import { KMS } from '@aws-sdk/client-kms';\nexport const kms = new KMS();",
+    "import { KMS } from '@aws-sdk/client-kms';\nexport const kms = new KMS();\n" +
+      'await kms.listKeys({});',
   );
   write(
     join(folder, 'app.test.mjs'),
@@ -135,7 +137,8 @@ test("the hooks for node:test point a module's client at Keyspan", MANY_STEPS, a
     test('creates a key', () => kms.createKey({}));`,
   );
   const received: string[] = [];
-  const output = await outputOfFailure(folder, ['node', '--test', 'app.test.mjs'], {
+  const command = [packageFile('dist/cli/keyspan.cjs'), 'run', '--', 'node', '--test'];
+  const output = await outputOfFailure(folder, command, {
     AWS_ENDPOINT_URL_KMS: await listen('account', received),
     AWS_ACCESS_KEY_ID: 'AKIDOFTHEDEVELOPER',
     AWS_SECRET_ACCESS_KEY: 'made-up',

@@ -111,6 +111,7 @@ test('the next test has the key again, and the current date', async () => {
 });
 `;
 
+const RUN = ['node_modules/.bin/keyspan', 'run', '--', 'node'];
 /** For recipes that kill no HSM. */
 const ONE_HSM = { KEYSPAN_HSMS: '1' };
 
@@ -232,9 +233,9 @@ describe('a program', () => {
       test('passes', () => describeKey('alias/expected').catch(() => {}));
       test('fails', () => describeKey('alias/missing'));`;
     writeFileSync(join(project, 'hooks.test.mjs'), body);
-    const output = await outputIn(project, ['node', 'hooks.test.mjs'], ONE_HSM).catch(String);
+    const output = await outputIn(project, [...RUN, 'hooks.test.mjs'], ONE_HSM).catch(String);
     expect(output).toMatch(/refused during this test:\n.*DescribeKey.*\n.*alias\/missing/);
-    expect(output).not.toContain('alias/expected');
+    expect(output).not.toMatch(/refused during this test:\n.*\n.*alias\/expected/);
   });
 
   test('using node:test fails for a fault that never fired, if the test has passed', async () => {
@@ -246,7 +247,7 @@ describe('a program', () => {
       test('is skipped', (t) => inject('kms:Decrypt').then(() => t.skip('a reason')));
       test('fails', () => inject('kms:Verify').then(() => Promise.reject(new Error('its own'))));`;
     writeFileSync(join(project, 'faults.test.mjs'), body);
-    const output = await outputIn(project, ['node', 'faults.test.mjs'], ONE_HSM).catch(String);
+    const output = await outputIn(project, [...RUN, 'faults.test.mjs'], ONE_HSM).catch(String);
     expect(output).toMatch(/fail 2\n.*\n.*skipped 1[^]*kms:Sign in passes never fired[^]*its own/);
     expect(output).not.toContain('kms:Verify');
   });

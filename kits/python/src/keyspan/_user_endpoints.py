@@ -48,6 +48,14 @@ class _Guard:
         finally:
             self._variables = {}
 
+    @contextlib.contextmanager
+    def pause(self) -> Iterator[None]:
+        variables, self._variables = self._variables, {}
+        try:
+            yield
+        finally:
+            self._variables = variables
+
     def take_failure(self) -> str:
         """Describes the requests that were stopped since the last call, or is empty."""
         stopped, self._stopped = self._stopped, []

@@ -123,12 +123,20 @@ class _Run:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, Any, Any]:
+        if request.scope == "function":
+            return (yield)
+        # its teardown follows some later test, and runs between these two finalizers
+        teardown = contextlib.ExitStack()
+        request.addfinalizer(teardown.close)
         try:
             return (yield)
         finally:
-            if self.test and request.scope != "function":
-                # its teardown follows some later test, and needs Keyspan without that test's faults
+            if self.test:
+                # it needs Keyspan without that test's faults
                 request.addfinalizer(lambda: self.begin(self.start(), continues=bool(self.test)))
+            else:
+                # it may remove what a test without Keyspan has created in the user's account
+                request.addfinalizer(lambda: teardown.enter_context(GUARD.pause()))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self) -> Generator[None]:

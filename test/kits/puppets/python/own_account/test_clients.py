@@ -136,6 +136,16 @@ def test_endpoint_in_a_variable_of_the_test(keyspan):
     create(variables={"AWS_ENDPOINT_URL_KMS": OTHER}).generate_random()
 
 
-def test_without_the_fixture():
+@pytest.fixture(scope="session")
+def live_key():
     CONFIGURED.create_key()
+    yield
+    CONFIGURED.disable_key(KeyId="live")
+
+
+def test_without_the_fixture(live_key):
     LOOP.run_until_complete(ASYNC.close())
+
+
+def test_followed_by_the_teardown_of_that_test(keyspan):
+    pass
