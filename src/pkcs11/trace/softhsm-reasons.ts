@@ -2,7 +2,7 @@
 // effects. One code has many causes, so a reason is given only if the call shows that it is true.
 import { LIMITS } from '../../core/limits.js';
 import { HASHES, hashNamed, hashOfMgf } from '../../core/cryptography/hashes.js';
-import { CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
+import { CKA, CKK, CKM, CKO, CKR, CKU } from '../../core/pkcs11.js';
 import type { P11Attribute } from '../../protocol/p11/attributes.js';
 import { callNamed, type P11Arg, type P11CallName } from '../../protocol/p11/calls.js';
 import { CKF_MECHANISM } from '../../protocol/p11/mechanism-table.js';
@@ -12,7 +12,7 @@ import {
   type P11Mechanism,
   type P11Parameter,
 } from '../../protocol/p11/mechanism.js';
-import { nameKdf, nameMechanism, nameMgf } from '../../protocol/p11/names.js';
+import { nameAttribute, nameKdf, nameMechanism, nameMgf } from '../../protocol/p11/names.js';
 import type { ObjectSummary } from './softhsm-keys.js';
 import { explainTemplate } from './softhsm-templates.js';
 
@@ -41,6 +41,7 @@ export function explainSoftHsmRefusal(refusal: SoftHsmRefusal): string | undefin
   return (
     explainLogin(refusal) ??
     explainObject(refusal) ??
+    explainDate(refusal) ??
     explainParameter(refusal) ??
     explainMechanism(refusal) ??
     explainKeyType(refusal) ??
@@ -87,6 +88,16 @@ function explainObject({ call, rv, mechanism, objects }: SoftHsmRefusal): string
     default:
       return undefined;
   }
+}
+
+/** SoftHSM2 stores these in clear, and then tries to decrypt them (its issue 655). */
+function explainDate({ call, args, rv }: SoftHsmRefusal): string | undefined {
+  if (call !== 'C_GetAttributeValue' || rv !== CKR.GENERAL_ERROR) return undefined;
+  const date = (args[2] as readonly { readonly type: number }[]).find(
+    ({ type }) => type === CKA.START_DATE || type === CKA.END_DATE,
+  );
+  const bug = 'SoftHSM2 up to 2.7.0 has a bug, and cannot read';
+  return date && `${bug} ${nameAttribute(date.type)} of a private object once that date is set`;
 }
 
 function explainUnwrappable(key: ObjectSummary, wrapper: ObjectSummary): string {

@@ -217,6 +217,14 @@ test.for<readonly [string, () => Promise<unknown>, RegExp]>([
     async () => sign(pss(2, 32), await importPaddedRsa(), 32),
     /^CKA_MODULUS of .* begins with a zero byte/,
   ],
+  [
+    'the date of a private key',
+    async () => {
+      const key = await create({ [CKA.PRIVATE]: true, [CKA.END_DATE]: Buffer.from('20300101') });
+      return user.client.attribute(user.session, key, CKA.END_DATE);
+    },
+    /^SoftHSM2 .* cannot read CKA_END_DATE/,
+  ],
   ['a GCM tag of 0 bits', () => decrypt(gcm(0), keys.aes, 32), /^the GCM tag has 0 bits/],
   ['a wrong GCM tag', () => decrypt(gcm(96), keys.aes, 32), /tag length or ciphertext is wrong$/],
   ['a key that is sensitive already', () => change(BOTH, BOTH), /^CKA_SENSITIVE/],
