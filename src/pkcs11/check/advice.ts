@@ -16,6 +16,11 @@ const withEd25519 = (advice: string): Detail => ({
   adviceNeeds: ['cloudhsm-feature', 'ed25519'],
 });
 
+/** That library has both CloudHSM's features and the configure tool's options. */
+const USE_CLIENT =
+  'To test that, give Keyspan the option --cloudhsm, ' +
+  'and load $KEYSPAN_CLOUDHSM_PREFIX/lib/libcloudhsm_pkcs11.so.';
+
 const ECDH = 'CKM_ECDH1_DERIVE with CKD_CLOUDHSM_X963_SHA256_KDF';
 const NO_KEM = cloudHsmOnly(`Use ${ECDH}, or wrap keys with CKM_RSA_PKCS_OAEP.`);
 const GCM = 'CKM_AES_GCM with an IV of 12 zero bytes';
@@ -137,7 +142,7 @@ const CALLS: { readonly [N in P11CallName]?: Detail } = {
   C_SeedRandom: portable('Leave the call out; the HSM seeds itself.'),
   C_SessionCancel: portable(
     "Finish the operation, or close the session. Java's SunPKCS11 does that by itself on " +
-      'CloudHSM, so check Java with --pkcs11-profile cloudhsm.',
+      `CloudHSM. ${USE_CLIENT}`,
   ),
   C_SignRecoverInit: NO_RECOVERY,
   C_SignRecover: NO_RECOVERY,
@@ -167,10 +172,6 @@ const NO_ED25519: Breach = {
   reason: 'CloudHSM lacks this mechanism, and FIPS mode does not allow Ed25519 at all',
   advice: 'Use CKM_EC_KEY_PAIR_GEN with P-256, and CKM_ECDSA with a SHA-256 hash.',
 };
-const USE_PROFILE =
-  'To test this CloudHSM feature, give Keyspan --pkcs11-profile cloudhsm ' +
-  'and load $KEYSPAN_PKCS11_MODULE.';
-const USE_CLIENT = 'To run the configure tool during a check, give Keyspan the option --cloudhsm.';
 
 const JAVA_WITHOUT_KDF: Detail = {
   reason: explainMissingKdf('jce'),
@@ -194,11 +195,8 @@ export function fitAdvice(
   const { rule, advice, adviceNeeds: needs = [] } = describeBreach(breach);
   if (isFips && needs.includes('ed25519')) return { ...breach, ...NO_ED25519 };
   if (isJava && rule === 'ecdh-without-kdf') return { ...breach, ...JAVA_WITHOUT_KDF };
-  if (!hasClient && needs.includes('configure-tool')) {
-    return { ...breach, advice: `${advice} ${USE_CLIENT}` };
-  }
-  if (isSoftHsm && needs.includes('cloudhsm-feature')) {
-    return { ...breach, advice: `${advice} ${USE_PROFILE}` };
-  }
-  return breach;
+  const needsClient =
+    (!hasClient && needs.includes('configure-tool')) ||
+    (isSoftHsm && needs.includes('cloudhsm-feature'));
+  return needsClient ? { ...breach, advice: `${advice} ${USE_CLIENT}` } : breach;
 }

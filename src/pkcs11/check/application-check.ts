@@ -19,12 +19,13 @@ import { attempt } from './attempt.js';
 import { findAnsweringProfile, findSession, readNewFlags } from './caller.js';
 import { KnownObjects, type KnownObject, type ObjectHistory } from './known-objects.js';
 import { checkMechanism } from './mechanism-rules.js';
-import { checkReading, checkSearch } from './object-rules.js';
+import { checkCurve, checkReading, checkSearch } from './object-rules.js';
 import { OperationCheck } from './operation-check.js';
 import { checkDefaultsInSearch } from './search-rules.js';
 import { SessionCheck } from './session-check.js';
 import { checkCreation } from './template-rules.js';
 import { checkFunction, LOGIN_DETECTORS, LoginHistory } from './token-rules.js';
+import { TokenUse } from './token-use.js';
 import { HandleCheck } from './handle-check.js';
 import type { ObjectCounts } from './object-counts.js';
 
@@ -66,6 +67,7 @@ export class ApplicationCheck {
   readonly #operations: OperationCheck;
   readonly #logins = new LoginHistory();
   readonly #sessions: SessionCheck;
+  readonly #tokens: TokenUse;
   readonly #handles = new HandleCheck();
   readonly #counts: ObjectCounts;
 
@@ -83,10 +85,12 @@ export class ApplicationCheck {
     this.#counts = history.counts;
     if (fork?.parent) this.#objects.inherit(fork.parent.#objects, fork.at);
     this.#sessions = new SessionCheck({ isWatchedChild: fork !== undefined });
+    this.#tokens = new TokenUse(this.#sessions);
     this.#operations = new OperationCheck(this.rules);
   }
 
-  check(finished: FinishedCall): Results {
+  /** @param test the name of the running test, if it is known */
+  check(finished: FinishedCall, test?: string): Results {
     const { call, refusal } = finished.request;
     if (call === undefined) return [];
     const saved = this.#handles.check(call, finished);
@@ -95,13 +99,14 @@ export class ApplicationCheck {
     const unsupported = this.#isJce && JCE_CALLS[call] ? undefined : checkFunction(call);
     if (unsupported) {
       this.#objects.addUnjudged(finished);
-      return [[unsupported]];
+      return [[unsupported], this.#tokens.check(call, finished, test)];
     }
     if (refusal !== undefined) return [];
     return [
       saved,
       checkMigration(finished),
       this.#sessions.check(call, finished),
+      this.#tokens.check(call, finished, test),
       ...this.#checkInSession(call, finished),
     ];
   }
@@ -197,15 +202,22 @@ export class ApplicationCheck {
     });
     if (result.values) this.#operations.start(call, finished, info);
     const { objects = [], effect } = RELAYED_CALLS[call] ?? {};
+    const judgeKey = (key: KnownObject | undefined): readonly Breach[] => {
+      if (info) return checkUse(key, use);
+      return key?.hasForeignCurve ? [] : breaches;
+    };
     // the first is the key of the mechanism, and the second the key that it wraps
     const keys = objects.map((at, i) =>
-      this.#objects.use(finished, request.args[at] as number, (key) =>
-        info && i === 0 ? checkUse(key, use) : [],
-      ),
+      this.#objects.use(finished, request.args[at] as number, i === 0 ? judgeKey : () => []),
     );
-    if (!info) this.#objects.addUnjudged(finished);
-    const creation = info && effect === 'create' ? this.#checkCreation(call, info, finished) : [];
-    return [breaches, ...keys, creation];
+    if (info) {
+      const creation = effect === 'create' ? this.#checkCreation(call, info, finished) : [];
+      return [breaches, ...keys, creation];
+    }
+    this.#objects.addUnjudged(finished);
+    if (keys.length > 0) return keys;
+    const curve = call === 'C_GenerateKeyPair' && checkPairCurve(request.args);
+    return [curve ? [curve] : breaches];
   }
 
   #checkCreation(
@@ -231,6 +243,11 @@ export class ApplicationCheck {
     const all = [...breaches, ...duplicates, ...this.#counts.add(finished, objects)];
     return isReadOnly ? [{ rule: 'read-only-session' }, ...all] : all;
   }
+}
+
+function checkPairCurve(args: readonly unknown[]): Breach | undefined {
+  const publicKey = attempt(() => new Template(args[2] as P11Attribute[]));
+  return publicKey instanceof P11Failure ? undefined : checkCurve(publicKey);
 }
 
 const checkMigration = ({ result }: FinishedCall): Breach[] =>

@@ -18,6 +18,7 @@ import { TestNames, type KitTests } from './test-names.js';
 import type { SharedKeys } from './token-keys.js';
 import { LockoutCheck } from './lockout-check.js';
 import { TokenSearch } from './token-search.js';
+import { fitLabelAdvice } from './token-use.js';
 
 /** The name under which a program counts if it is unknown, or if the list is full. */
 const OTHERS = 'others';
@@ -56,11 +57,14 @@ export class CloudHsmCheck {
     const { tokenKeys, unknownObjects, unwrappedKeys } = this.#history;
     const { earlierCount: earlierKeys, ambiguousCount: ambiguousKeys } = tokenKeys;
     const failedCalls = this.#failedCalls;
+    const { findings, notes, omitted } = this.#findings.content;
     return {
       version: 1,
       target: this.#target,
       calls: this.#calls,
-      ...this.#findings.content,
+      findings: fitLabelAdvice(findings),
+      notes,
+      omitted,
       programs: Object.fromEntries(this.#programs),
       functions: Object.fromEntries(this.#functions),
       mechanisms: Object.fromEntries(this.#mechanisms),
@@ -106,7 +110,7 @@ export class CloudHsmCheck {
         subjects.add(subject);
       }
     };
-    for (const breaches of [lockout, ...check.check(finished)]) {
+    for (const breaches of [lockout, ...check.check(finished, test)]) {
       if (breaches instanceof Promise) this.#waitFor(breaches.then(add));
       else add(breaches);
     }

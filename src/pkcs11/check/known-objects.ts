@@ -17,7 +17,13 @@ import {
   readObject,
   type Attributes,
 } from './caller.js';
-import { checkKeyType, checkObject, findKind, type ObjectKind } from './object-rules.js';
+import {
+  checkCurve,
+  checkKeyType,
+  checkObject,
+  findKind,
+  type ObjectKind,
+} from './object-rules.js';
 import { describeKey, type SearchableKey } from './search-rules.js';
 import { SessionKeyOwners } from './session-key-owners.js';
 import type { CheckedCreation } from './template-rules.js';
@@ -29,6 +35,8 @@ export interface KnownObject extends ObjectKind {
   readonly flags: number | undefined;
   /** whether it is a private key whose size or curve was hidden in the wrapped bytes */
   readonly isUnwrapped?: boolean;
+  /** whether CloudHSM lacks its curve */
+  readonly hasForeignCurve: boolean;
   /** its name among the `TokenKeys`; undefined for a session object */
   readonly name: string | undefined;
   /** absent if the application has not created it */
@@ -115,7 +123,9 @@ export class KnownObjects {
       else this.#history.sessionKeys.add(application, handles[i] as number);
       const origin = { token, session, at: application.life?.records ?? 0, searchable };
       const name = key && nameTokenKey(key);
-      this.#objects.set(String(handles[i]), { class: of, kind, flags, isUnwrapped, name, origin });
+      const hasForeignCurve = checkCurve(template) !== undefined;
+      const known = { class: of, kind, flags, isUnwrapped, hasForeignCurve, name, origin };
+      this.#objects.set(String(handles[i]), known);
     }
     return isIdTaken ? [{ rule: 'duplicate-id' }] : [];
   }
@@ -220,8 +230,9 @@ export class KnownObjects {
       ...checkObject(kind, template),
       ...(created ? [] : checkKeyType(kind, template)),
     ];
-    const object = { name, ...known, ...kind, flags: created?.flags, isUnwrapped: false };
-    return { object, breaches };
+    const hasForeignCurve = checkCurve(template) !== undefined;
+    const learned = { ...kind, flags: created?.flags, isUnwrapped: false, hasForeignCurve };
+    return { object: { name, ...known, ...learned }, breaches };
   }
 }
 

@@ -32,14 +32,23 @@ export function findKind(of: ObjectClass, attributes: Template): ObjectKind {
 /** In FIPS mode, the HSMs take no such key, however it is created. */
 export const DES3_KEY: Breach = { rule: 'fips-des3', subject: 'a triple DES key' };
 
+/**
+ * X25519, X448 and Ed448 share their key type and mechanisms with Ed25519. No other type or
+ * mechanism would help such a key, so this violation replaces those.
+ */
+export function checkCurve(attributes: Template): Breach | undefined {
+  const parameters = attributes.value(CKA.EC_PARAMS);
+  const parsed = parameters instanceof Uint8Array && attempt(() => parseCurve(parameters));
+  return parsed instanceof P11Failure ? toBreach(parsed) : undefined;
+}
+
 /** The subjects are those of creating the object, so that a baseline has only one for both. */
 export function checkObject({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
   if (of === 'certificate') return [{ rule: 'certificate-storage' }];
   if (!isKeyClass(of)) return [{ rule: 'object-class', subject: `a ${of} object` }];
   if (kind === 'des3') return [DES3_KEY];
-  const curve = kind?.startsWith('ec') && attributes.bytes(CKA.EC_PARAMS);
-  const parsed = curve && attempt(() => parseCurve(curve));
-  if (parsed instanceof P11Failure) return [toBreach(parsed)];
+  const curve = checkCurve(attributes);
+  if (curve) return [curve];
   const isGenerated = attributes.flag(CKA.LOCAL) === true;
   const toSize = (category: KeyCategory, subject: string, limit: string | undefined): Breach[] => {
     if (limit === undefined) return [];
@@ -60,7 +69,7 @@ export function checkObject({ class: of, kind }: ObjectKind, attributes: Templat
 
 export function checkKeyType({ class: of, kind }: ObjectKind, attributes: Template): Breach[] {
   const type = attributes.number(CKA.KEY_TYPE);
-  if (kind || type === undefined) return [];
+  if (kind || type === undefined || checkCurve(attributes)) return [];
   const subject = `a ${of.replace('-', ' ')} of the type ${nameKeyType(type)}`;
   const reason = 'CloudHSM does not have this type of key';
   return [{ rule: 'key-type', subject, reason, ...adviseOnKeyType(of, type) }];

@@ -35,6 +35,16 @@ export class SessionCheck {
     return this.#sessions.has(String(session));
   }
 
+  findSlot(session: number): number | undefined {
+    return this.#sessions.get(String(session))?.slot;
+  }
+
+  /** Whether a session is open in the slot. */
+  hasSlot(slot: number): boolean {
+    for (const session of this.#sessions.values()) if (session.slot === slot) return true;
+    return false;
+  }
+
   isReadOnly(session: number): boolean {
     return this.#sessions.get(String(session))?.isReadOnly === true;
   }
@@ -80,7 +90,7 @@ export class SessionCheck {
 
   /** A child that tries to log in or out does not rely on the token's earlier login. */
   #forgetParentsLogin(handle: number): void {
-    const slot = this.#sessions.get(String(handle))?.slot;
+    const slot = this.findSlot(handle);
     for (const session of this.#sessions.values()) {
       if (session.slot === slot) session.hasParentsLogin = false;
     }

@@ -26,7 +26,7 @@ import {
   type Consumed,
 } from '../server/template.js';
 import { attempt, explainFailure, toBreach } from './attempt.js';
-import { DES3_KEY } from './object-rules.js';
+import { checkCurve, DES3_KEY } from './object-rules.js';
 import { adviseOnClass, adviseOnContent, adviseOnValue } from './template-advice.js';
 
 export interface Creation {
@@ -64,7 +64,7 @@ export function checkCreation(creation: Creation): CheckedCreation {
   };
   const listObjects = (): NewObject[] => listNewObjects(call, args);
   const objects = apply(listObjects, () => adviseOnClass(call, args)) ?? [];
-  const found = objects.map((one) => apply(() => rules.find(TEMPLATE_DETECTORS, one)) ?? []);
+  const found = objects.map((object) => apply(() => checkTemplate(object, rules)) ?? []);
   breaches.push(...found.flat());
   if (objects[0]?.class === 'certificate') breaches.push({ rule: 'certificate-storage' });
   if (objects[0]?.kind === 'des3' && call !== 'C_GenerateKey') breaches.push(DES3_KEY);
@@ -86,6 +86,11 @@ export function checkCreation(creation: Creation): CheckedCreation {
   });
   return { breaches, objects: flagged };
 }
+
+const checkTemplate = (object: NewObject, rules: RuleSet): Breach[] =>
+  rules
+    .find(TEMPLATE_DETECTORS, object)
+    .map((found) => (found.rule === 'key-type' ? (checkCurve(object.template) ?? found) : found));
 
 /**
  * Checks the type and size of each new object.

@@ -1,5 +1,6 @@
 // CloudHSM's rules about mechanisms, functions and logins.
 import { ALL_CLIENTS, COMPONENTS, LIBRARY, type RuleTable } from './rule.js';
+import { TOKEN_RULES } from './token-rules.js';
 import { citeMechanism } from './vendor-mechanisms.js';
 
 const MECHANISM = { kind: 'mechanism', clients: COMPONENTS, rv: 'MECHANISM_INVALID' } as const;
@@ -161,7 +162,6 @@ export const MECHANISM_RULES = {
 } as const satisfies RuleTable;
 
 const CALL = { kind: 'call', clients: COMPONENTS, rv: 'FUNCTION_NOT_SUPPORTED' } as const;
-const TOKEN = { kind: 'token', clients: LIBRARY, source: 'guide' } as const;
 const LOGIN = {
   kind: 'call',
   clients: LIBRARY,
@@ -301,37 +301,7 @@ export const CALL_RULES = {
     advice: 'Call C_Logout only once after a login, or ignore the error.',
     source: 'inferred from PKCS #11',
   },
-  'token-init': {
-    ...TOKEN,
-    title: 'initializing a token or its PIN',
-    problem: 'CloudHSM does not let PKCS #11 initialize a token or its PIN',
-    rv: CALL.rv,
-    reason: 'CloudHSM has neither C_InitToken nor C_InitPIN',
-    advice: 'On CloudHSM, skip this call and create a crypto-user with cloudhsm-cli.',
-  },
-  'token-label': {
-    ...TOKEN,
-    title: 'selecting a token by its label',
-    problem: "CloudHSM's token has a different label",
-    outcome: 'different',
-    reason: `CloudHSM's token always has the label "hsm1"`,
-    advice: 'Make the label configurable, or use the first slot.',
-    source: 'probe',
-  },
-  'security-officer': {
-    ...TOKEN,
-    title: 'a login as CKU_SO',
-    problem: 'CloudHSM refuses a login as the security officer',
-    reason: 'CloudHSM has no security officer in PKCS #11',
-    advice: 'Manage users and trusted keys with cloudhsm-cli, as an admin.',
-  },
-  'pin-format': {
-    ...TOKEN,
-    title: 'a PIN without a user name',
-    problem: 'CloudHSM refuses a PIN that is not user:password',
-    reason: 'on CloudHSM, the PIN is the name and password of a crypto-user',
-    advice: 'Use the PIN user:password, and make it configurable.',
-  },
+  ...TOKEN_RULES,
 } as const satisfies RuleTable;
 
 const FIPS = {

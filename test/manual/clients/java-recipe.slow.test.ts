@@ -119,8 +119,14 @@ test("the page's entry lets a generated key be wrapped, but not in FIPS mode", a
   expect(await check(WRAP, withoutFips)).toContain('no findings in');
 }, 120_000);
 
-test("the advice on a call that Java makes by itself leads to the recipe's profile", async () => {
+test('the advice on a call that Java makes by itself leads to a check without findings', async () => {
   const plain = RECIPE.replace('--pkcs11-profile cloudhsm', '');
-  await expect(check(COUNT, plain)).rejects.toThrow(/--pkcs11-profile\s+cloudhsm\./);
+  await expect(check(COUNT, plain)).rejects.toThrow(/--cloudhsm,\s+and\s+load/);
+  const library = '$KEYSPAN_CLOUDHSM_PREFIX/lib/libcloudhsm_pkcs11.so';
+  const advised = RECIPE.replace('--pkcs11-profile cloudhsm', '--cloudhsm').replace(
+    '> java.cfg',
+    () => `| sed "s|^library.*|library = ${library}|" > java.cfg`,
+  );
+  expect(await check(COUNT, advised)).toContain(NO_FINDINGS);
   expect(await check(COUNT)).toContain(NO_FINDINGS);
 }, 120_000);

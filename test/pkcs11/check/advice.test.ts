@@ -84,7 +84,7 @@ test('advice declares everything that its words require', () => {
 });
 
 test.for([
-  ['--pkcs11-profile cloudhsm', { rule: 'gcm-iv' }, { isSoftHsm: true }],
+  ['the option --cloudhsm', { rule: 'gcm-iv' }, { isSoftHsm: true }],
   ['the option --cloudhsm', { rule: 'certificate-storage' }, { hasClient: false }],
   ['P-256', { rule: 'mechanism', ...adviseOnMechanism('CKM_EDDSA') }, { isFips: true }],
 ] as const)('advice mentions "%s" only in a run that needs it', ([words, breach, change]) => {

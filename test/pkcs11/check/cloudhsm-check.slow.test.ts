@@ -222,7 +222,7 @@ test.for([
   ['with P-256', 'cloudhsm-fips', EDWARDS, signingPair(Buffer.from('06082a8648ce3d030107', 'hex'))],
 ])('the advice "%s" leads to a clean check for %s', async ([words, target, before, after]) => {
   const { advice } = (await findWith(before, { target })).find((one) => one.advice.includes(words));
-  const on = advice.includes('--pkcs11-profile cloudhsm') ? cloudhsm : softhsm;
+  const on = advice.includes('--cloudhsm') ? cloudhsm : softhsm;
   expect(await findWith(after, { on, target })).toEqual([]);
 });
 
@@ -248,6 +248,6 @@ test('all advice names mechanisms of CloudHSM, and says if SoftHSM2 lacks them',
     expect(ofCloudHsm, advice).toEqual(expect.arrayContaining(named));
     expect(advice).not.toMatch(/EDDSA|Ed25519|DES3|CKM_RSA_PKCS\b/);
     const isPortable = named.every((name) => ofSoftHsm.includes(name));
-    expect(isPortable || advice.includes('--pkcs11-profile cloudhsm'), advice).toBe(true);
+    expect(isPortable || advice.includes('--cloudhsm'), advice).toBe(true);
   }
 });

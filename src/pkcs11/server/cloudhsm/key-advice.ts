@@ -32,7 +32,12 @@ export function adviseOnKeyType(
     return { advice: 'Use the type CKK_GENERIC_SECRET for an HMAC key.' };
   }
   if (type === CKK.EC_EDWARDS) {
-    return { advice: 'Use the type CKK_EC, and name the curve in CKA_EC_PARAMS.' };
+    // the template of an unwrapped key does not show its curve
+    return {
+      advice:
+        'Use the type CKK_EC, and name the curve in CKA_EC_PARAMS. ' +
+        'If that is X25519, X448 or Ed448, which CloudHSM lacks, use P-256 or P-384 instead.',
+    };
   }
   if (type === CKK.ML_DSA) {
     const mechanism = citeMechanism('CLOUDHSM_ML_DSA_KEY_PAIR_GEN');
