@@ -270,7 +270,7 @@ export const GROUPS = [
       'test/verdicts/permissions/verdict.test.ts',
       'test/verdicts/xks-check/judge.test.ts',
       'test/verdicts/check/summary-text.test.ts',
-      'test/verdicts/check/report-markup.test.ts',
+      'test/verdicts/check/job-summary.test.ts',
       'test/verdicts/drill/findings/symptoms.test.ts',
     ],
   },

@@ -8,7 +8,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
-import { list, oneOf, open, text } from '../../protocol/schema.js';
+import { anything, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import { reviewCluster, type ReviewPlan } from '../../verdicts/review/review.js';
 import type { NamedCertificates } from '../../verdicts/review/case.js';
 import { writeOutputFile, requireDistinct } from '../../terminal/file-target.js';
@@ -20,6 +20,7 @@ import { formatJunit, formatReview } from '../../verdicts/review-report.js';
 import {
   addTextToJobSummary,
   clearReports,
+  keepNotes,
   readReport,
   writeReport,
 } from '../../verdicts/runner/report-file.js';
@@ -39,7 +40,9 @@ interface ReviewOptions extends SharedOptions, NamedCertificates, Partial<Record
 const baselineFile = open({
   version: oneOf(1),
   cluster: text({ max: 64 }),
-  findings: list(open({ subject: text({ max: 2_048 }) }), { max: 100_000 }),
+  findings: list(open({ subject: text({ max: 2_048 }), note: optional(anything) }), {
+    max: 100_000,
+  }),
 });
 
 function refuse(message: string): never {
@@ -64,7 +67,7 @@ export async function review(options: ReviewOptions): Promise<number> {
   const certificates = readCertificates(options);
   const atMs = at === undefined ? undefined : Date.parse(at);
   const { home, ...gathered } = await gather(options, target);
-  const result = await reviewCluster({
+  const reviewed = await reviewCluster({
     ...gathered,
     atMs,
     nowMs: Date.now(),
@@ -73,6 +76,10 @@ export async function review(options: ReviewOptions): Promise<number> {
     certificates,
     accepted,
   });
+  const findings = keepNotes(reviewed.findings, known?.findings ?? [], [
+    (saved, finding) => saved.subject === finding.subject,
+  ]);
+  const result = { ...reviewed, findings };
   const isPiped = !process.stdout.isTTY;
   const formatted = formatReview(result, { all: options.all, steps: options.steps, home, isPiped });
   printResult(options, result, formatted);

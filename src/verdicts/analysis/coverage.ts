@@ -23,16 +23,13 @@ function describeRunning(names: readonly string[]): string {
 
 export function listCoverage(checked: Checked): string[] {
   const { calls, requests, actions, programs, mechanisms, unchecked, running } = checked;
-  const { failedCalls, earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
+  const { earlierKeys, ambiguousKeys, unknownObjects, unwrappedKeys } = unchecked;
   const ignored = checked.selection?.ignored ?? [];
   const unjudged = [
     ignored.length > 0 && `the calls of ${ignored.join(', ')}, which --program left out`,
     running.length > 0 && describeRunning(running),
     earlierKeys > 0 && `the templates of ${count(earlierKeys, 'key')} from before the run`,
     ambiguousKeys > 0 && `the uses of ${count(ambiguousKeys, 'key')} without a unique label or id`,
-    failedCalls > 0 && `${count(failedCalls, 'call')} that the library refused too`,
-    checked.failedRequests > 0 &&
-      `${count(checked.failedRequests, 'AWS request')} that Keyspan refused too`,
     unwrappedKeys > 0 && `the size or curve of ${count(unwrappedKeys, 'unused unwrapped key')}`,
     unknownObjects > 0 && count(unknownObjects, 'unreadable object'),
     calls > 0 && checked.target === 'cloudhsm' && 'the rules of FIPS mode',

@@ -5,8 +5,17 @@ import {
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import type { WasteNote } from '../../protocol/keyspan/waste.js';
-import { int, list, oneOf, open, optional, text, type Infer } from '../../protocol/schema.js';
-import { readReport } from '../runner/report-file.js';
+import {
+  anything,
+  int,
+  list,
+  oneOf,
+  open,
+  optional,
+  text,
+  type Infer,
+} from '../../protocol/schema.js';
+import { keepNotes, readReport } from '../runner/report-file.js';
 import type { WholeReport } from './report.js';
 
 const words = text({ max: 4_096 });
@@ -16,6 +25,7 @@ const entry = open({
   stableSubject: optional(words),
   /** written by hand. A subject may have a literal `*`, so it cannot be the pattern itself */
   pattern: optional(words),
+  note: optional(anything),
 });
 type Entry = Infer<typeof entry>;
 
@@ -24,18 +34,21 @@ const baselineFile = open({
   calls: optional(int({ min: 0 })),
   // as many about calls as about requests
   findings: list(entry, { max: 2 * LIMITS.p11_check_findings_max }),
+  notes: optional(list(entry, { max: 3 * LIMITS.p11_check_findings_max })),
   waste: optional(list(entry, { max: LIMITS.p11_check_findings_max })),
 });
 
 export interface Baseline {
   readonly entries: readonly Entry[];
+  /** the entries that failed nothing, and so accept nothing */
+  readonly notes?: readonly Entry[] | undefined;
   readonly hadCalls: boolean;
 }
 
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
 export function readBaseline(path: string): Baseline {
-  const { findings, waste = [], calls = 0 } = readReport(path, baselineFile, 'check');
-  return { entries: [...findings, ...waste], hadCalls: calls > 0 };
+  const { findings, notes, waste = [], calls = 0 } = readReport(path, baselineFile, 'check');
+  return { entries: [...findings, ...waste], notes, hadCalls: calls > 0 };
 }
 
 /** A `*` stands for any text. */
@@ -62,20 +75,28 @@ const fitsPattern = ({ pattern, rule }: Entry, finding: Acceptable): boolean =>
   (rule ?? finding.rule) === finding.rule &&
   (matches(pattern, finding.subject) || matches(pattern, stabilize(finding)));
 
+const hasSubject = ({ subject }: Entry, finding: Acceptable): boolean =>
+  subject === finding.subject;
+
+const isAlike = (saved: Entry, finding: Acceptable): boolean =>
+  hasSubject(saved, finding) || saved.stableSubject === stabilize(finding);
+
 /** Finds the entry that accepts a finding. */
 export const findEntry = ({ entries }: Baseline, finding: Acceptable): Entry | undefined =>
-  entries.find((one) => fitsPattern(one, finding)) ??
-  entries.find(
-    (one) => one.subject === finding.subject || one.stableSubject === stabilize(finding),
-  );
+  entries.find((saved) => fitsPattern(saved, finding)) ??
+  entries.find((saved) => isAlike(saved, finding));
 
-/** A report that replaces the baseline must not lose its patterns. */
-export function keepPatterns(report: WholeReport, baseline: Baseline | undefined): WholeReport {
-  const add = <T extends Acceptable>(finding: T): T => ({
-    ...finding,
-    pattern: baseline && findEntry(baseline, finding)?.pattern,
-  });
-  return { ...report, findings: report.findings.map(add), waste: report.waste.map(add) };
+/** A report that replaces the baseline must not lose its patterns and notes. */
+export function keepEdits(report: WholeReport, baseline: Baseline | undefined): WholeReport {
+  if (!baseline) return report;
+  const saved = [...baseline.entries, ...(baseline.notes ?? [])];
+  const keep = <T extends Acceptable>(findings: readonly T[]): T[] =>
+    keepNotes(findings, saved, [hasSubject, isAlike, fitsPattern]).map((finding) => ({
+      ...finding,
+      pattern: findEntry(baseline, finding)?.pattern,
+    }));
+  const { findings, notes, waste } = report;
+  return { ...report, findings: keep(findings), notes: keep(notes), waste: keep(waste) };
 }
 
 /** Keeps the words with which both texts begin and end. */

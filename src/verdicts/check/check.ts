@@ -6,9 +6,9 @@ import { writeOutputFile } from '../../terminal/file-target.js';
 import { EXIT, note, printError } from '../../terminal/output.js';
 import { keepFile } from '../runner/leftover-files.js';
 import { listRunInputs, type RunPlan } from '../runner/plan.js';
-import { addToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
+import { addTextToJobSummary, clearReports, writeReport } from '../runner/report-file.js';
 import { runOnce, type FinishedRun } from '../runner/single-run.js';
-import { keepPatterns, readBaseline } from './baseline.js';
+import { keepEdits, readBaseline } from './baseline.js';
 import { explainEnding, listCauses } from './exit-text.js';
 import { toReport, type WholeReport } from './report.js';
 import { hasFailingWaste, isClean, judgeRecord, type Demands, type Verdict } from './verdict.js';
@@ -62,14 +62,14 @@ async function conclude(
   const failed = ended.code === 0 ? { code: EXIT.failed } : ended;
   try {
     if (!record) {
-      const { formatLostJunit, formatLostSummary } = await import('./report-markup.js');
+      const { formatLostJunit } = await import('./report-junit.js');
       const message = `The check has no result, because ${loss}.`;
       note([message, ...explainEnding(['the check has no result'], failure)].join('\n'));
-      addToJobSummary(() => formatLostSummary(message));
+      addTextToJobSummary('Check', message);
       if (plan.junit !== undefined) writeOutputFile(plan.junit, formatLostJunit(message));
       return failed;
     }
-    const report = keepPatterns(toReport(record, demands), demands.baseline);
+    const report = keepEdits(toReport(record, demands), demands.baseline);
     const verdict = judgeRecord(record, demands);
     const ending = explainEnding(plan.fails ? listCauses(verdict) : [], failure);
     if (hasContent(report)) await printReport(verdict, ending, plan);
@@ -93,8 +93,9 @@ export async function writeReports(
   { report, verdict, ended }: { report: WholeReport; verdict: Verdict; ended: ExitStatus },
   plan: Pick<CheckPlan, 'report' | 'junit'>,
 ): Promise<void> {
-  const { formatJobSummary, formatJunit } = await import('./report-markup.js');
-  addToJobSummary(() => formatJobSummary(verdict));
+  const { formatJunit } = await import('./report-junit.js');
+  const { formatReport } = await import('./report-text.js');
+  addTextToJobSummary('Check', formatReport(verdict, []));
   if (plan.report !== undefined) writeReport(plan.report, report);
   if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(verdict, ended));
 }

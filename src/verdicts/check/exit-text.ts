@@ -1,20 +1,19 @@
 // Says why a check or a report does not exit with 0.
-import { count } from '../analysis/record-text.js';
 import { EXIT } from '../../terminal/output.js';
 import { explainExitCode } from '../finding-text.js';
 import type { RunFailure } from '../runner/single-run.js';
-import { findObstacle, hasFailingWaste, type Verdict } from './verdict.js';
+import { countRules, findObstacle, hasFailingWaste, type Verdict } from './verdict.js';
 
 /** Lists why a verdict is no pass, in clauses that can follow "because". */
 export function listCauses(verdict: Verdict): string[] {
   const { fresh, hasBaseline } = verdict;
   const causes: string[] = [];
   if (fresh.length > 0) {
-    const findings = `the check has ${count(fresh.length, 'finding')}`;
+    const findings = `the check has ${countRules(fresh, 'finding')}`;
     causes.push(hasBaseline ? `${findings} that the baseline does not accept` : findings);
   }
   if (hasFailingWaste(verdict)) {
-    const habits = `--fail-on-waste found ${count(verdict.freshWaste.length, 'wasteful habit')}`;
+    const habits = `--fail-on-waste found ${countRules(verdict.freshWaste, 'wasteful habit')}`;
     causes.push(hasBaseline ? `${habits} that the baseline does not accept` : habits);
   }
   const obstacle = findObstacle(verdict);

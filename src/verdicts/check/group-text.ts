@@ -16,10 +16,10 @@ import { countTimes, type Group } from './verdict.js';
 /** Only the JCE provider makes these, and PKCS #11 does not have them. */
 const JAVA_ONLY = /^C_(?:DeriveSecret|ExtractKey)/;
 
-export const nameFunction = (text: string): string =>
+const nameFunction = (text: string): string =>
   text.replace(JAVA_ONLY, (name) => nameForJava(name) ?? name);
 
-export const nameCaller = (finding: Finding): string =>
+const nameCaller = (finding: Finding): string =>
   isAboutRequest(finding) ? finding.firstCall.caller : formatCaller(finding.firstCall);
 
 function formatExample(finding: Finding): string {
@@ -41,21 +41,26 @@ export function joinSubjects(findings: readonly Finding[]): string {
   return [first, ...others.map((subject) => subject.slice(shared))].join(', ');
 }
 
-/** A finding in one line, for JUnit and for scripts (docs/upgrading.md). It must not change. */
+/** A finding in one line, for JUnit and the recap. Scripts rely on its form (docs/upgrading.md). */
 export function formatMessage(group: Group): string {
   const [{ outcome, rule, subject }] = group;
   const title = group.length === 1 ? subject : CHECK_RULES[rule].title;
   return `${capitalize(outcome)}: ${title} (${count(countTimes(group), 'time')}) [${rule}]`;
 }
 
-function listOrigin(finding: Finding, earlier: readonly Group[]): string[] {
+function listOrigin(
+  finding: Finding,
+  { earlier = [], cutCall = (line) => line }: GroupOptions,
+): string[] {
   if (isAboutSeed(finding)) return [];
   const { function: name, test } = finding.firstCall;
   const example = formatExample(finding);
   const isRepeated = earlier.some(([first]) => formatExample(first) === example);
   const call = isRepeated ? `the ${nameFunction(name)} of ${nameCaller(finding)} above` : example;
-  const lines = [`First ${isAboutRequest(finding) ? 'request' : 'call'}: ${nameCurves(call)}`];
-  return test === undefined ? lines : [...lines, `In the test: ${test}`];
+  const first = isAboutRequest(finding)
+    ? `First request: ${call}`
+    : cutCall(`First call: ${nameCurves(call)}`);
+  return test === undefined ? [first] : [first, `In the test: ${test}`];
 }
 
 /** Gives a line to each sentence. */
@@ -87,28 +92,21 @@ export interface GroupOptions {
   readonly earlier?: readonly Group[];
   /** further subjects are only counted */
   readonly subjectsMax?: number;
+  /** cuts the line with a PKCS #11 call, whose arguments can have any length */
+  readonly cutCall?: (line: string) => string;
 }
 
-export interface GroupText extends FindingText {
-  /** the index in `seen` of the line with the first PKCS #11 call, if there is one */
-  readonly callAt?: number | undefined;
-}
-
-export function describeGroup(
-  group: Group,
-  { earlier = [], subjectsMax }: GroupOptions = {},
-): GroupText {
+export function describeGroup(group: Group, options: GroupOptions = {}): FindingText {
   const [first] = group;
-  const shown = group.slice(0, subjectsMax);
+  const shown = group.slice(0, options.subjectsMax);
   const subjects = shown.map(countSubject);
   if (shown.length < group.length) subjects.push(`… and ${group.length - shown.length} more`);
   return {
     severity: capitalize(first.outcome),
     id: first.rule,
     title: describeProblem(first),
-    seen: [...subjects, ...listOrigin(first, earlier)],
+    seen: [...subjects, ...listOrigin(first, options)],
     why: [...new Set(shown.map(({ reason }) => `${capitalize(reason)}.`))],
     fix: listFixes(first.rule, shown),
-    callAt: isAboutRequest(first) ? undefined : subjects.length,
   };
 }

@@ -1,31 +1,33 @@
 // The whole printed report of a check.
+import { LIMITS } from '../../core/limits.js';
 import { printable } from '../../core/text/printable-text.js';
 import { count, formatRemark } from '../analysis/record-text.js';
-import { formatFinding, indent } from '../finding-text.js';
+import { formatFinding } from '../finding-text.js';
 import { listCoverage } from '../analysis/coverage.js';
 import { nameCurves } from './curve-names.js';
-import { describeGroup, formatMessage, type GroupOptions, type GroupText } from './group-text.js';
+import { describeGroup, formatMessage, type GroupOptions } from './group-text.js';
 import { listAllRemarks, listSections, type Section } from './sections.js';
-import { findObstacle, groupByRule, hasFailingWaste, type Group, type Verdict } from './verdict.js';
-
-interface Line {
-  readonly text: string;
-  /** set if the line can have any length, because it has a call's arguments or a list of names */
-  readonly unbounded?: 'call' | 'names';
-}
+import {
+  countRules,
+  findObstacle,
+  groupByRule,
+  hasFailingWaste,
+  type Group,
+  type Verdict,
+} from './verdict.js';
 
 /** Lines that belong together. Blank lines separate blocks. */
-export type Block = readonly (Line | string)[];
+export type Block = readonly string[];
 
-export function formatHeadline(verdict: Verdict): string {
+function formatHeadline(verdict: Verdict): string {
   const findings = countFindings(verdict);
   if (!hasFailingWaste(verdict)) return findings;
-  return `${findings} It found ${count(verdict.freshWaste.length, 'wasteful habit')}.`;
+  return `${findings} It found ${countRules(verdict.freshWaste, 'wasteful habit')}.`;
 }
 
 function countFindings({ target, calls, requests, fresh, hasBaseline, gaps }: Verdict): string {
   const noun = hasBaseline ? 'new finding' : 'finding';
-  const found = fresh.length === 0 ? `no ${noun}s` : count(fresh.length, noun);
+  const found = fresh.length === 0 ? `no ${noun}s` : countRules(fresh, noun);
   const mode = target === 'cloudhsm-fips' ? ' (FIPS mode)' : '';
   const ofCalls = count(calls, 'PKCS #11 call');
   const ofRequests = count(requests, 'AWS request');
@@ -36,16 +38,17 @@ function countFindings({ target, calls, requests, fresh, hasBaseline, gaps }: Ve
   return `CloudHSM check${mode}: ${found} in ${ofCalls} and ${ofRequests}.`;
 }
 
-export const toLines = (blocks: readonly Block[]): Line[] =>
+const toLines = (blocks: readonly Block[]): string[] =>
   blocks
     .filter((block) => block.length > 0)
     .flatMap((block, i) => (i === 0 ? block : ['', ...block]))
-    .map((line) => (typeof line === 'string' ? { text: line } : line))
-    .map((line) => ({ ...line, text: printable(nameCurves(line.text)) }));
+    .map((line) => printable(nameCurves(line)));
 
-const joinLines = (lines: readonly Line[]): string => lines.map(({ text }) => text).join('\n');
+export const formatBlocks = (...blocks: Block[]): string => toLines(blocks).join('\n');
 
-export const formatBlock = (block: Block): string => joinLines(toLines([block]));
+/** One line is left to say where the whole report is. */
+export const fitsScreen = (blocks: readonly Block[]): boolean =>
+  toLines(blocks).length < LIMITS.p11_check_summary_lines;
 
 export function listOpening(verdict: Verdict): Block {
   const headline = formatHeadline(verdict);
@@ -53,58 +56,36 @@ export function listOpening(verdict: Verdict): Block {
   return obstacle ? [headline, obstacle.message] : [headline];
 }
 
-export const formatGroup = (group: Group, options?: GroupOptions): Line[] =>
-  formatGroupText(describeGroup(group, options));
+export const formatGroups = (groups: readonly Group[], options?: GroupOptions): Block[] =>
+  groups.map((group, at) =>
+    formatFinding(describeGroup(group, { ...options, earlier: groups.slice(0, at) })),
+  );
 
-function formatGroupText(finding: GroupText): Line[] {
-  const [heading = '', ...details] = formatFinding(finding);
-  const lines = details.map((text, at): Line => {
-    return at === finding.callAt ? { text, unbounded: 'call' } : { text };
-  });
-  return [{ text: heading }, ...lines];
+function explainSection({ title, lines, details, hints = [], isDetailed }: Section): Block {
+  const explanation = [...details.flatMap(formatFinding), ...hints];
+  return formatRemark({ title, lines: isDetailed ? explanation : lines });
 }
 
-function explainSection(section: Section): Block {
-  if (!section.isDetailed) return formatRemark(section);
-  const lines = section.details.flatMap(formatGroupText);
-  const indented = lines.map((line) => ({ ...line, text: `  ${line.text}` }));
-  return [
-    ...formatRemark({ title: section.title, lines: [] }),
-    ...indented,
-    ...indent(section.hints ?? []),
-  ];
-}
-
-/** Repeats the findings of each rule in one line, for the reader of a long log and for scripts. */
+/** Repeats each finding in one line, for the reader of a report that does not fit on a screen. */
 export function listRecap({ fresh }: Verdict): Block {
   return fresh.length === 0 ? [] : ['In short:', ...groupByRule(fresh).map(formatMessage)];
 }
 
-function formatCoverage(verdict: Verdict): Block {
-  // the lists of programs and mechanisms are the lines that would change without any of either
-  const withoutNames = listCoverage({ ...verdict, programs: {}, mechanisms: {} });
-  return listCoverage(verdict).map((text) =>
-    withoutNames.includes(text) ? text : { text, unbounded: 'names' },
-  );
-}
-
-/** @param ending the lines that explain the exit code */
-export const listClosing = (verdict: Verdict, ending: Block): Block[] => [
-  formatCoverage(verdict),
-  ending,
+/** Everything above the recap and the closing lines. */
+export const listBody = (
+  verdict: Verdict,
+  options?: GroupOptions,
+  formatSection = explainSection,
+): Block[] => [
+  listOpening(verdict),
+  ...formatGroups(groupByRule(verdict.fresh), options),
+  ...listAllRemarks(verdict).map(formatRemark),
+  ...listSections(verdict, options).map(formatSection),
 ];
 
-/** Everything above the recap and the closing lines. */
-export function listBody(verdict: Verdict, formatSection = explainSection): Block[] {
-  const groups = groupByRule(verdict.fresh);
-  const findings = groups.map((group, at) => formatGroup(group, { earlier: groups.slice(0, at) }));
-  return [
-    listOpening(verdict),
-    ...findings,
-    ...listAllRemarks(verdict).map(formatRemark),
-    ...listSections(verdict).map(formatSection),
-  ];
+/** @param ending the lines that explain the exit code */
+export function formatReport(verdict: Verdict, ending: Block): string {
+  const [body, closing] = [listBody(verdict), [listCoverage(verdict), ending]];
+  const recap = fitsScreen([...body, ...closing]) ? [] : listRecap(verdict);
+  return formatBlocks(...body, recap, ...closing);
 }
-
-export const formatReport = (verdict: Verdict, ending: Block): string =>
-  joinLines(toLines([...listBody(verdict), listRecap(verdict), ...listClosing(verdict, ending)]));

@@ -5,13 +5,14 @@ import {
   type AnyFinding as Finding,
 } from '../../protocol/keyspan/request-check.js';
 import { listRemarks, type Remark } from '../analysis/record-text.js';
-import { countSubject, describeGroup, joinSubjects, type GroupText } from './group-text.js';
+import type { FindingText } from '../finding-text.js';
+import { countSubject, describeGroup, joinSubjects, type GroupOptions } from './group-text.js';
 import { groupByRule, type Verdict } from './verdict.js';
 import { describeWaste, formatWasteLine } from './waste-text.js';
 
 export interface Section extends Remark {
   /** the full text of each rule */
-  readonly details: readonly GroupText[];
+  readonly details: readonly FindingText[];
   /** what a summary shows if it has no room for `lines` */
   readonly brief: string;
   /** follows `details` */
@@ -54,8 +55,8 @@ export const listAllRemarks = ({ suggestions: lines, ...record }: Verdict): Rema
   ...listRemarks(record),
 ];
 
-export function listSections(verdict: Verdict): Section[] {
-  const sections = [...listWasteSections(verdict), ...listFindingSections(verdict)];
+export function listSections(verdict: Verdict, options?: GroupOptions): Section[] {
+  const sections = [...listWasteSections(verdict), ...listFindingSections(verdict, options)];
   return sections.filter(({ details }) => details.length > 0);
 }
 
@@ -83,9 +84,17 @@ function listWasteSections({ freshWaste, acceptedWaste, failOnWaste }: Verdict):
   ];
 }
 
+/** Findings with the same advice share a line. */
+const listAdvice = (findings: readonly Finding[]): string[] =>
+  [...Map.groupBy(findings, ({ advice }) => advice)].map(
+    ([advice, group]) => `${joinSubjects(group)}: ${advice}`,
+  );
+
 /** The findings that fail nothing. */
-function listFindingSections({ accepted, setup, notes }: Verdict): Section[] {
-  const advise = ({ subject, advice }: Finding): string => `${subject}: ${advice}`;
+function listFindingSections(
+  { accepted, setup, notes }: Verdict,
+  options?: GroupOptions,
+): Section[] {
   const uncertain = notes.filter(({ outcome }) => outcome === 'uncertain');
   const tolerated = notes.filter(({ outcome }) => outcome !== 'uncertain');
   const sections = [
@@ -93,12 +102,12 @@ function listFindingSections({ accepted, setup, notes }: Verdict): Section[] {
     {
       title: 'Token set-up, which differs on CloudHSM and never fails the check',
       findings: setup,
-      lines: setup.map(advise),
+      lines: listAdvice(setup),
     },
     {
       title: 'Uncertain, and never fails the check',
       findings: uncertain,
-      lines: uncertain.map(advise),
+      lines: listAdvice(uncertain),
       isDetailed: true,
     },
     {
@@ -108,7 +117,7 @@ function listFindingSections({ accepted, setup, notes }: Verdict): Section[] {
     },
   ];
   return sections.map(({ findings, ...section }) => {
-    const details = groupByRule(findings).map((group) => describeGroup(group));
+    const details = groupByRule(findings).map((group) => describeGroup(group, options));
     return Object.assign(section, { details, brief: joinSubjects(findings) });
   });
 }

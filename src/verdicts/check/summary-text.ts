@@ -1,15 +1,16 @@
 // Shortens the report of a check to one screen. A Why or a Fix that is shown is always complete.
 import { LIMITS } from '../../core/limits.js';
+import { listCoverage } from '../analysis/coverage.js';
 import { count, formatRemark, type Remark } from '../analysis/record-text.js';
 import { formatFinding } from '../finding-text.js';
 import { describeGroup, joinSubjects } from './group-text.js';
 import {
-  formatGroup,
+  fitsScreen,
+  formatBlocks,
+  formatGroups,
   listBody,
-  listClosing,
   listOpening,
   listRecap,
-  toLines,
   type Block,
 } from './report-text.js';
 import { listAllRemarks, listSections } from './sections.js';
@@ -18,14 +19,13 @@ import { groupByRule, type Group, type Verdict } from './verdict.js';
 const REMARK_LINES_SHOWN = 2;
 const SUBJECTS_SHOWN = 4;
 
-const isTooWide = (line: string): boolean => line.length > LIMITS.p11_check_summary_columns;
+/** the indentation of a call in a section's finding */
+const CALL_MARGIN = 10;
 
-const cut = (line: string): string =>
-  isTooWide(line) ? `${line.slice(0, LIMITS.p11_check_summary_columns - 1)}…` : line;
+const cut = (line: string, columns: number = LIMITS.p11_check_summary_columns): string =>
+  line.length > columns ? `${line.slice(0, columns - 1)}…` : line;
 
-/** One line is left to say where the whole report is. */
-const fitsScreen = (blocks: readonly Block[]): boolean =>
-  toLines(blocks).length < LIMITS.p11_check_summary_lines;
+const cutCall = (line: string): string => cut(line, LIMITS.p11_check_summary_columns - CALL_MARGIN);
 
 function shortenRemark({ title, lines }: Remark): Remark {
   const more = lines.length - REMARK_LINES_SHOWN;
@@ -35,7 +35,7 @@ function shortenRemark({ title, lines }: Remark): Remark {
 /** Only the heading and the subjects. */
 function formatBriefly(group: Group): Block {
   const brief = { ...describeGroup(group), seen: [joinSubjects(group)], why: [], fix: [] };
-  return formatFinding(brief).map(cut);
+  return formatFinding(brief).map((line) => cut(line));
 }
 
 /** How many rules are shown in full, and how many after those briefly. The rest are counted. */
@@ -46,14 +46,13 @@ interface Sizes {
 
 function listShort(verdict: Verdict, { detailed, brief }: Sizes): Block[] {
   const groups = groupByRule(verdict.fresh);
-  const findings = groups
-    .slice(0, detailed)
-    .map((group, at) =>
-      formatGroup(group, { earlier: groups.slice(0, at), subjectsMax: SUBJECTS_SHOWN }),
-    );
+  const findings = formatGroups(groups.slice(0, detailed), {
+    cutCall,
+    subjectsMax: SUBJECTS_SHOWN,
+  });
   const others = groups.slice(detailed, detailed + brief).flatMap(formatBriefly);
   const unlisted = groups.length - detailed - brief;
-  if (unlisted > 0) others.push(`… and ${count(unlisted, 'more rule')}`);
+  if (unlisted > 0) others.push(`… and ${count(unlisted, 'more finding')}`);
   return [
     listOpening(verdict),
     ...findings,
@@ -70,7 +69,7 @@ function* listSizes(rules: number): Iterable<Sizes> {
 }
 
 function shorten(verdict: Verdict, closing: readonly Block[]): Block[] {
-  const withShortNotes = listBody(verdict, formatRemark);
+  const withShortNotes = listBody(verdict, { cutCall }, formatRemark);
   if (fitsScreen([...withShortNotes, ...closing])) return withShortNotes;
   for (const sizes of listSizes(groupByRule(verdict.fresh).length)) {
     const body = listShort(verdict, sizes);
@@ -80,7 +79,7 @@ function shorten(verdict: Verdict, closing: readonly Block[]): Block[] {
 }
 
 /**
- * A pipe has no screen to fit, so it also gets the recap, with every rule.
+ * A pipe has no screen to fit, so its summary ends with the recap of every finding.
  * @param ending the lines that explain the exit code
  */
 export function formatSummary(
@@ -88,11 +87,15 @@ export function formatSummary(
   ending: Block,
   { isPiped = false } = {},
 ): { text: string; isWhole: boolean } {
-  const closing = listClosing(verdict, ending);
-  const whole = listBody(verdict);
-  const body = fitsScreen([...whole, ...closing]) ? whole : shorten(verdict, closing);
-  const lines = toLines([...body, isPiped ? listRecap(verdict) : [], ...closing]);
-  const narrow = lines.map(({ text, unbounded }) => (unbounded ? cut(text) : text));
-  const losesNames = lines.some(({ text, unbounded }) => unbounded === 'names' && isTooWide(text));
-  return { text: narrow.join('\n'), isWhole: body === whole && !losesNames };
+  const coverage = listCoverage(verdict);
+  // only the lists of programs and mechanisms are cut, and only they would change without names
+  const withoutNames = listCoverage({ ...verdict, programs: {}, mechanisms: {} });
+  const narrow = coverage.map((line) => (withoutNames.includes(line) ? line : cut(line)));
+  const whole = listBody(verdict, { cutCall });
+  const fits = fitsScreen([...whole, narrow, ending]);
+  const body = fits ? whole : shorten(verdict, [narrow, ending]);
+  return {
+    text: formatBlocks(...body, isPiped && !fits ? listRecap(verdict) : [], narrow, ending),
+    isWhole: fits && narrow.every((line) => coverage.includes(line)),
+  };
 }

@@ -103,13 +103,13 @@ export type Group = readonly [Finding, ...Finding[]];
 
 export const countTimes = (group: Group): number => group.reduce((sum, one) => sum + one.count, 0);
 
+/** A report has one heading for each rule, and counts what its reader can count. */
+export const countRules = (entries: readonly { readonly rule: string }[], noun: string): string =>
+  count(new Set(entries.map(({ rule }) => rule)).size, noun);
+
 /** Refusals come first, and then the rules that were broken most often. */
 export function groupByRule(findings: readonly Finding[]): Group[] {
-  const groups = new Map<string, Group>();
-  for (const one of findings) {
-    const known = groups.get(one.rule);
-    groups.set(one.rule, known ? [...known, one] : [one]);
-  }
+  const groups = Map.groupBy(findings, ({ rule }) => rule) as Map<string, [Finding, ...Finding[]]>;
   const rank = ([{ outcome }]: Group): number =>
     outcome === 'refused' || outcome === 'uncertain' ? 0 : 1;
   return [...groups.values()].sort((a, b) => rank(a) - rank(b) || countTimes(b) - countTimes(a));

@@ -10,7 +10,7 @@ import {
   text,
   type Infer,
 } from '../../protocol/schema.js';
-import { readReport } from '../runner/report-file.js';
+import { keepNotes, readReport } from '../runner/report-file.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillRow } from './rows.js';
 import { hasMoreUnreadPages } from './judge/unread-pages.js';
@@ -30,6 +30,7 @@ const reportRow = open({
   injected: optional(open({ call: name, nth: optional(anything) })),
   recovery: optional(open({ recovered: flag })),
   run: optional(open({ code: int({ min: 0, max: 512 }) })),
+  note: optional(anything),
   unreadPages: optional(open({ first: pages, firstOfOne: pages, second: pages, later: pages })),
 });
 type SavedRow = Infer<typeof reportRow>;
@@ -39,8 +40,12 @@ const reportFile = open({
   rows: list(reportRow, { max: 16 * LIMITS.drill_sites_max }),
 });
 
-/** Whether the same failure at the same place had failed in the same way. */
-export type IsAccepted = (row: DrillRow) => boolean;
+interface DrillBaseline {
+  /** Whether the same failure at the same place had failed in the same way. */
+  readonly isAccepted: (row: DrillRow) => boolean;
+  /** A note stays with its place, whatever the result there is now. */
+  readonly addNotes: (rows: readonly DrillRow[]) => DrillRow[];
+}
 
 /**
  * Reads an earlier report.
@@ -49,17 +54,25 @@ export type IsAccepted = (row: DrillRow) => boolean;
 export function readDrillBaseline(
   path: string | undefined,
   { mustRecover, probe }: DrillPlan = {},
-): IsAccepted {
-  if (path === undefined) return () => false;
-  const { rows } = readReport(path, reportFile, 'drill');
+): DrillBaseline {
+  const rows = path === undefined ? [] : readReport(path, reportFile, 'drill').rows;
   const demandsRecovery = Boolean(mustRecover ?? probe);
-  return (row) =>
-    rows.some((saved) => {
-      if (!isSameSite(saved, row)) return false;
-      if (demandsRecovery && hasStoppedRecovering(saved, row)) return false;
-      return hasFailedAlike(saved, row) && !hasNewUnreadList(saved, row);
-    });
+  return {
+    isAccepted: (row) =>
+      rows.some((saved) => {
+        if (!isSameSite(saved, row)) return false;
+        if (demandsRecovery && hasStoppedRecovering(saved, row)) return false;
+        return hasFailedAlike(saved, row) && !hasNewUnreadList(saved, row);
+      }),
+    addNotes: (fresh) => keepNotes(fresh, rows, [isSameRun, isSameRow]),
+  };
 }
+
+const isSameRow = (saved: SavedRow, row: DrillRow): boolean =>
+  isSameSite(saved, row) && (row.hitPlace !== undefined || saved.place === row.place);
+
+const isSameRun = (saved: SavedRow, row: DrillRow): boolean =>
+  isSameRow(saved, row) && saved.injected?.nth === row.injected?.nth;
 
 function hasNewUnreadList({ unreadPages: saved }: SavedRow, { unreadPages }: DrillRow): boolean {
   if (!saved || !unreadPages) return false;

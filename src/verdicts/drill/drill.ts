@@ -47,7 +47,7 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
 
 async function collectReport(drill: Drill): Promise<DrillReport> {
   const { runner } = drill;
-  const isAccepted = readDrillBaseline(drill.baseline, drill);
+  const { isAccepted, addNotes } = readDrillBaseline(drill.baseline, drill);
   showNormalRun();
   const normal = await runNormally(drill);
   if (runner.installation) await reportOnRole(normal, runner.installation);
@@ -83,7 +83,7 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
     ...(isPartial && { partial: true }),
     ...(varyingWork.length > 0 && { varyingWork }),
     repeated: collector.subsets?.summary,
-    rows,
+    rows: addNotes(rows),
   };
 }
 

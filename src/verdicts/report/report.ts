@@ -5,7 +5,7 @@ import { line } from '../../core/text/printable-text.js';
 import { callOperator } from '../../installation/operator-client.js';
 import type { Gap, OwnRecord } from '../../protocol/keyspan/record.js';
 import { EXIT, note, print, printJson } from '../../terminal/output.js';
-import { keepPatterns, readBaseline } from '../check/baseline.js';
+import { keepEdits, readBaseline } from '../check/baseline.js';
 import { writeReports, type CheckPlan } from '../check/check.js';
 import { explainEnding, listCauses } from '../check/exit-text.js';
 import { formatReport } from '../check/report-text.js';
@@ -47,7 +47,7 @@ export async function reportFindings(plan: ReportPlan): Promise<number> {
   const isJudged = ({ kind }: Gap): boolean =>
     kind !== 'unscaled-wait' || plan.requireWaits !== false;
   const record = { ...whole, gaps: whole.gaps.filter(isJudged) };
-  const report = keepPatterns(toReport(record, plan), baseline);
+  const report = keepEdits(toReport(record, plan), baseline);
   const expectsCalls = baseline?.hadCalls === true && plan.as === undefined;
   const { expectErrors, failOnWaste } = plan;
   const verdict = judgeRecord(record, { baseline, expectsCalls, expectErrors, failOnWaste });

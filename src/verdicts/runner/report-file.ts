@@ -61,17 +61,31 @@ export function readReport<T>(
   return validate(schema, json, toError);
 }
 
+/**
+ * Copies what people have written in a baseline to the entries of the report that may replace it.
+ * @param matchers say whether a saved entry stands for a new one. The closest match comes first
+ */
+export function keepNotes<Saved extends { readonly note?: unknown }, Entry extends object>(
+  entries: readonly Entry[],
+  baseline: readonly Saved[],
+  matchers: readonly ((saved: Saved, entry: Entry) => boolean)[],
+): Entry[] {
+  const noted = baseline.filter(({ note }) => note !== undefined);
+  return entries.map((entry) => {
+    const [closest] = matchers.flatMap((isSame) => noted.filter((saved) => isSame(saved, entry)));
+    return closest ? { ...entry, note: closest.note } : entry;
+  });
+}
+
 /** A summary that cannot be written does not fail the job, whose log has the same report. */
-export function addToJobSummary(format: () => string): void {
+export function addTextToJobSummary(title: string, text: string): void {
   const path = process.env['GITHUB_STEP_SUMMARY'];
   if (!path) return;
+  // in an indented block, nothing of a program's output is taken for markup
+  const markdown = `\n### ${title}\n\n${text.replaceAll(/^/gm, '    ')}\n`;
   try {
-    withFile(path, 'written', () => appendFileSync(path, format()));
+    withFile(path, 'written', () => appendFileSync(path, markdown));
   } catch (error) {
     printError(error);
   }
 }
-
-/** In an indented block, nothing of a program's output is taken for markup. */
-export const addTextToJobSummary = (title: string, text: string): void =>
-  addToJobSummary(() => `\n### ${title}\n\n${text.replaceAll(/^/gm, '    ')}\n`);

@@ -75,7 +75,7 @@ test('a test that expects the refusal fails a check, unless a baseline has it', 
     keyspan check --report baseline.json -- bash create.sh || echo "exit code $?" >&2
     keyspan check --baseline baseline.json -- bash create.sh`;
   const { code, stderr } = await runScript('run', {}, script);
-  expect(stderr).toMatch(/^Refused: .* \[cluster-mode\]$[^]*^exit code 1$/m);
+  expect(stderr).toMatch(/^Refused \[cluster-mode\]: [^]*^exit code 1$/m);
   expect(code, stderr).toBe(0);
 });
 

@@ -163,9 +163,10 @@ test('a suite that sets up its token passes, and with a baseline only new findin
   expect(last.stderr).toMatch(/ECDSA with a hash of 160 bits[^]*Accepted by.*\n  CKM_MD5/);
   expect(last.code).toBe(1);
   const written = readFileSync(summary, 'utf8');
-  expect(written.match(/^### CloudHSM check/gm)).toHaveLength(3);
-  expect(written).toContain('| Refused | CKM\\_MD5 | 1 |');
-  expect(written).toContain('- the token label "\\<b\\>\\|"');
+  expect(written.match(/^### Check\n\n {4}CloudHSM check/gm)).toHaveLength(3);
+  expect(written).toContain('Seen: CKM_MD5 (1 time)');
+  // in an indented block, a label cannot become markup
+  expect(written).toMatch(/^ {4}.*the token label "<b>\|"/m);
 }, 120_000);
 
 test.each([

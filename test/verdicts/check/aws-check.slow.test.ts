@@ -48,10 +48,10 @@ test('a check of a silent command also says how AWS requests get lost', async ()
   expect(code).toBe(1);
 });
 
-test('a check says that it has not judged the requests that failed', async () => {
+test('a check lists the requests that failed', async () => {
   const failing = `keyspan call DescribeKey '{"KeyId": "alias/absent"}'`;
   const { stderr } = await run('check', ['--enforce'], `${failing}; ${WRONG}; ${CORRECT}`);
-  expect(stderr).toContain('Not checked: 1 AWS request that Keyspan refused too;');
+  expect(stderr).toContain('Failed requests: kms:DescribeKey NotFoundException (1)');
   expect(stderr).toContain('Refused [key-policy-principal]');
 });
 

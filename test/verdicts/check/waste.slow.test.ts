@@ -42,7 +42,9 @@ test('waste fails only with --fail-on-waste, and a baseline accepts it', async (
   expect(strict.stderr).toContain('found 1 wasteful habit that the baseline does not accept');
   expect(strict.stderr).toContain('baseline:\n  keeps-sessions accumulates sessions\n');
   expect(readFileSync(junit, 'utf8')).toMatch(/failures="1"[^]*name="repeated-search"/);
-  expect(readFileSync(summary, 'utf8')).toMatch(/### .*1 wasteful habit[^]*52 equal searches/);
+  expect(readFileSync(summary, 'utf8')).toMatch(
+    /### Check\n\n.*1 wasteful habit[^]*52 equal searches/,
+  );
 
   const waste = [{ rule: 'open-sessions', subject: 'another', pattern: '* sessions' }];
   writeFileSync(plain.path, JSON.stringify({ ...plain.report, waste }));

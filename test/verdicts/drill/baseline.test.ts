@@ -17,7 +17,7 @@ test.each([
   const path = join(temporaryDirectory(), 'baseline.json');
   const rows = [row('kms:Decrypt', 'passed'), row('kms:Sign', 'failed')];
   writeFileSync(path, JSON.stringify({ version: 1, rows, ...fields }));
-  const accepts = readDrillBaseline(path);
+  const accepts = readDrillBaseline(path).isAccepted;
   const calls = ['kms:GenerateDataKey', 'kms:Encapsulate', 'kms:Decrypt', 'kms:Sign'];
   expect(calls.filter((call) => accepts(row(call, 'failed')))).toEqual(['kms:Sign']);
 });
@@ -27,7 +27,7 @@ test('a baseline does not accept a server that now exits', () => {
   const failed = row('kms:Sign', 'failed');
   writeFileSync(path, JSON.stringify({ version: 1, rows: [failed], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).isAccepted)).toEqual([true, false]);
 });
 
 test("a released version's baseline accepts only a server that still exits", () => {
@@ -36,7 +36,7 @@ test("a released version's baseline accepts only a server that still exits", () 
   const saved = { ...failed, reason: 'The server exited.' };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
   const rows = [failed, { ...failed, symptom: 'server exits' }];
-  expect(rows.map(readDrillBaseline(path, { probe: 'true' }))).toEqual([false, true]);
+  expect(rows.map(readDrillBaseline(path, { probe: 'true' }).isAccepted)).toEqual([false, true]);
 });
 
 test.each([
@@ -51,7 +51,7 @@ test.each([
   const saved = { ...failed, unreadPages: { first: 1, firstOfOne: 0, later: 1 } };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [saved], gaps: [] }));
   const unreadPages = { firstOfOne: 0, second: 0, later: 0, ...counts };
-  expect(readDrillBaseline(path)({ ...failed, unreadPages })).toBe(isAccepted);
+  expect(readDrillBaseline(path).isAccepted({ ...failed, unreadPages })).toBe(isAccepted);
 });
 
 test.each([
@@ -64,7 +64,7 @@ test.each([
   const failed = { ...row('kms:Sign', 'failed'), injected: { call: 'kms:Sign', nth: 3 } };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [{ ...failed, ...fields }] }));
   const hitPlace = { name: 'Sign with alias/a in job', isOnlyPlaceAt: (nth) => nth === 3 };
-  expect(readDrillBaseline(path)({ ...failed, hitPlace })).toBe(isAccepted);
+  expect(readDrillBaseline(path).isAccepted({ ...failed, hitPlace })).toBe(isAccepted);
 });
 
 test("a plain drill's baseline accepts a failure only at the places that it lists", () => {
@@ -74,7 +74,7 @@ test("a plain drill's baseline accepts a failure only at the places that it list
   const hitPlaces = places.map((name) => ({ name, isOnlyPlaceAt: () => true }));
   for (const place of places) {
     writeFileSync(path, JSON.stringify({ version: 1, rows: [{ ...failed, place }] }));
-    const accepts = readDrillBaseline(path);
+    const accepts = readDrillBaseline(path).isAccepted;
     const accepted = hitPlaces.filter((hitPlace) => accepts({ ...failed, hitPlace }));
     expect(accepted.map(({ name }) => name)).toEqual([place]);
   }
@@ -88,5 +88,5 @@ test.each([
   const ignoring = { ...row('kms:ConnectCustomKeyStore', 'failed'), run: { code: 0 } };
   const known = { ...ignoring, ...saved };
   writeFileSync(path, JSON.stringify({ version: 1, rows: [known] }));
-  expect([known, ignoring].map(readDrillBaseline(path))).toEqual([true, false]);
+  expect([known, ignoring].map(readDrillBaseline(path).isAccepted)).toEqual([true, false]);
 });

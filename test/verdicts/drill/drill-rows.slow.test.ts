@@ -37,7 +37,7 @@ test('a baseline accepts only a row that fails in the same way', async () => {
   const crashed = await drill(options, `${RANDOM} || kill -KILL $$`);
   expect(crashed).toMatchObject({ code: 1, report: { rows: [{ run: { signal: 'SIGKILL' } }] } });
   const rows = before.report.rows.flatMap((row) => [row, { ...row, result: 'hung' as const }]);
-  expect(rows.map(readDrillBaseline(before.file))).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(before.file).isAccepted)).toEqual([true, false]);
 }, 120_000);
 
 test('--strict fails the rows that were not reached', async () => {
@@ -46,7 +46,7 @@ test('--strict fails the rows that were not reached', async () => {
   const { code, stdout, file } = await drill('--only session-lost,login-lost --strict', script);
   expect(code).toBe(1);
   expect(stdout).toContain('not reached, which --strict fails');
-  expect(readReport(file).rows.map(readDrillBaseline(file))).toEqual([false, true]);
+  expect(readReport(file).rows.map(readDrillBaseline(file).isAccepted)).toEqual([false, true]);
 });
 
 test.each([

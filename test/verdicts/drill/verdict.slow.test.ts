@@ -82,8 +82,11 @@ test('with --must-recover, a baseline does not accept a row that used to recover
   const { file, report } = await drill(AT_SIGN, `${WATCHED} reconnect`);
   const recovery = { recovered: false, failedCalls: 9 };
   const rows = report.rows.flatMap((row) => [row, { ...row, recovery }]);
-  expect(rows.map(readDrillBaseline(file))).toEqual([true, true]);
-  expect(rows.map(readDrillBaseline(file, { mustRecover: true }))).toEqual([true, false]);
+  expect(rows.map(readDrillBaseline(file).isAccepted)).toEqual([true, true]);
+  expect(rows.map(readDrillBaseline(file, { mustRecover: true }).isAccepted)).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test('--program keeps the failures away from other programs', async () => {

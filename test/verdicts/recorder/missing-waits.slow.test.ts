@@ -154,7 +154,7 @@ test('with --expect-errors, it is a note', async () => {
 
 test('a baseline accepts it in another run, whose cluster has another id', async () => {
   const { run } = prepare(SWALLOWED);
-  expect((await run(check('', 'baseline.json'))).output).toMatch(/^Refused: .* \[missing-wait\]$/m);
+  expect((await run(check('', 'baseline.json'))).output).toMatch(/^Refused \[missing-wait\]: /m);
   expect(await run(check('--baseline baseline.json'))).toMatchObject({ code: 0 });
 });
 

@@ -1,13 +1,17 @@
-import { expect, test } from 'vitest';
-import { formatJobSummary, formatLostSummary } from '../../../src/verdicts/check/report-markup.js';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { formatReport } from '../../../src/verdicts/check/report-text.js';
 import { judgeRecord } from '../../../src/verdicts/check/verdict.js';
+import { addTextToJobSummary } from '../../../src/verdicts/runner/report-file.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 
-const TEXT = '<h1>[a](https://www.example.com)|*b*';
-const ESCAPED = String.raw`\<h1\>\[a\](https\://www\.example.com)\|\*b\*`;
+const TEXT = '\r\n<h1>[a](https://www.example.com)|*b*';
 
 test("nothing that a program has named becomes markup in GitHub's summary", () => {
   const finding = {
     rule: 'key-policy-principal',
+    kind: 'principal',
     outcome: 'refused',
     count: 1,
     subject: TEXT,
@@ -39,8 +43,10 @@ test("nothing that a program has named becomes markup in GitHub's summary", () =
   const failures = [{ action: TEXT, error: TEXT, caller: TEXT, count: 1 }];
   const record = { ...report, calls: report, requests: { ...report, failures } };
   const verdict = judgeRecord(record as never, { baseline: undefined });
-  for (const summary of [formatJobSummary(verdict), formatLostSummary(TEXT)]) {
-    expect(summary).toContain(ESCAPED);
-    expect(summary.replaceAll(ESCAPED, '')).not.toContain('h1');
-  }
+  const path = join(temporaryDirectory(), 'summary.md');
+  vi.stubEnv('GITHUB_STEP_SUMMARY', path);
+  addTextToJobSummary('Check', formatReport(verdict, []));
+  const summary = readFileSync(path, 'utf8');
+  expect(summary).toContain('<h1>');
+  expect(summary.split(/[\r\n]/).filter((line) => /^ {0,3}\S/.test(line))).toEqual(['### Check']);
 });
