@@ -110,7 +110,7 @@ export function define(program: Command): void {
       '--must-recover',
       'the command sends requests to a server, which may lose some but must recover',
     )
-    .option('--all', 'on a terminal, also list the runs that passed')
+    .option('--all', 'list each run, and shorten no explanation')
     .option('--report <file>', 'also write the report as JSON')
     .option('--junit <file>', 'also write the report as JUnit XML')
     .option('--baseline <file>', 'do not fail for runs that an earlier --report lists as failed')

@@ -4,6 +4,7 @@ import type { AddingChange, FailureName } from '../../protocol/keyspan/drill/dri
 import { nameForJava } from '../runner/java-names.js';
 import { FAILURES } from './failures.js';
 import type { ObservedRun } from './observed-run.js';
+import { isForServer, type DrillPlan } from './plan.js';
 import { hasNotRecovered, type Verdict } from './verdict.js';
 import { countSuccesses } from './comparison.js';
 import { adviseOnOtherError, findOtherError } from './findings/other-error.js';
@@ -40,8 +41,8 @@ const DROP_SESSION =
   'Other sessions work, but the program keeps using the lost one. Remove a session from the pool ' +
   'when it returns CKR_SESSION_HANDLE_INVALID.';
 const LOOK_ELSEWHERE =
-  "The program made up for the failed call, so look for the cause in the command's output. " +
-  'Check that the command can run twice, because the drill does not reset its files.';
+  "Look for the cause in the command's output. Check that the command can run twice, because " +
+  'the drill does not reset its files.';
 
 const PREVENTIONS: Readonly<Record<NonNullable<Verdict['violation']>, string>> = {
   'second grant': 'Give the grant a Name. KMS then returns the same grant for a repeated request.',
@@ -73,8 +74,9 @@ export interface Diagnosis extends Pick<Verdict, 'symptom'> {
 }
 
 /** Leaves out what the program already does. */
-export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnosis {
+export function advise(name: FailureName, verdict: Verdict, runs: Runs & DrillPlan): Diagnosis {
   const { run } = runs;
+  const isOwn = knowsWhoWentOn(runs);
   const { recovery, violation } = verdict;
   if (violation) return { advice: PREVENTIONS[violation] };
   if (name === 'short-pages' && run.fired) return { advice: advisePaginator(run.fired.call) };
@@ -82,12 +84,12 @@ export function advise(name: FailureName, verdict: Verdict, runs: Runs): Diagnos
   // the advice for a failover is about its session keys, whichever error their loss causes
   const other = hasNotRecovered(recovery) && !FAIL_OVER.has(name) && findOtherError(runs);
   if (other) return { advice: adviseOnOtherError(name, other, run), commonCause: 'other error' };
-  if (callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
+  if (isOwn && callsLessOften(verdict, run)) return { advice: KEEP_CALLING };
   // repeating a change whose response was lost can itself be the cause
   if (name !== 'response-lost' && failsAfterRetrying(verdict, runs)) {
     return { symptom: 'fails after recovering', advice: LOOK_ELSEWHERE };
   }
-  if (NEED_REPAIR.has(name) && hasReconnected(verdict, run))
+  if (isOwn && NEED_REPAIR.has(name) && hasReconnected(verdict, run))
     return { advice: ONLY_REPEAT, commonCause: 'temporary error' };
   const { advice, jceAdvice = advice } = FAILURES[name];
   const commonCause = findCommonCause(name, verdict);
@@ -179,14 +181,6 @@ function warnOfAddedResources(lost: readonly string[], { run, normal }: Runs): s
   });
 }
 
-/** Without a kit, Keyspan does not know where one test ends and the next begins. */
-export type PossibleRetry = 'in its test' | 'in any test';
-
-/** Says whether a later success may have been a retry of the failed call. */
-export function judgeRepetition({ run, normal }: Runs): PossibleRetry | undefined {
-  if (!run.fired || run.repeatedIn === 'other or unknown test') return undefined;
-  if (run.repeatedIn === 'same test') return 'in its test';
-  // a run with exactly the usual calls has had no room for a retry
-  const { call } = run.fired;
-  return run.calls[call] === normal.calls[call] ? undefined : 'in any test';
-}
+/** Whether the call that succeeded after the failure is known to be the same test's or server's. */
+export const knowsWhoWentOn = (runs: Runs & DrillPlan): boolean =>
+  isForServer(runs) || runs.run.repeatedIn === 'same test';

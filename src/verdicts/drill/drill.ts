@@ -14,7 +14,7 @@ import { findObstacle } from './obstacles.js';
 import { judgeDrill } from './outcome.js';
 import { Coverage, type CoverageReport } from './places/coverage.js';
 import { validateDrillPlan, type DrillPlan } from './plan.js';
-import { announceRuns, clearProgress, showNormalRun } from './progress.js';
+import { clearProgress, showNormalRun } from './progress.js';
 import { formatJunit, formatReport } from './report-text.js';
 import { RowCollector } from './row-collector.js';
 import { summarizeRun, toSavedReport, type DrillReport } from './rows.js';
@@ -34,12 +34,11 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   const report = await collectReport({ ...plan, runner }).finally(clearProgress);
   // the files come first, because a signal may have ended the reader of the output too
   try {
-    addTextToJobSummary('Drill', formatReport(report));
+    addTextToJobSummary('Drill', formatReport(report, plan));
     if (plan.report !== undefined) writeReport(plan.report, toSavedReport(report));
     if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(report));
   } finally {
-    // scripts search a pipe for the rows that passed
-    print(formatReport(report, { listsPasses: plan.all === true || !process.stdout.isTTY }));
+    print(formatReport(report, plan));
   }
   runner.signal.throwIfAborted();
   return { code: report.passed ? EXIT.ok : EXIT.failed };
@@ -55,13 +54,12 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
 
   const schedule = scheduleRuns(drill, normal);
   const places = schedule.failures.map(({ failure }) => failure);
-  const coverage = new Coverage(places, normal);
+  const coverage = new Coverage(places, normal, drill);
   const report = { ...startReport(drill, normal), ...coverage.report };
   const obstacle = findObstacle(drill, normal, schedule);
   if (obstacle) return { ...report, stopped: obstacle };
 
-  const collector = new RowCollector(drill, normal, schedule, coverage);
-  if (drill.exhaustive) announceRuns(collector.plannedRuns, normal.ms);
+  const collector = new RowCollector({ ...drill, isAccepted }, normal, schedule, coverage);
   await collector.collect();
   const { stopped, isPartial, varyingWork } = collector;
   const interrupted = runner.signal.aborted;

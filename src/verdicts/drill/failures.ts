@@ -224,8 +224,9 @@ export const FAILURES: Readonly<Record<FailureName, Failure>> = {
   },
 };
 
-/** Whether a value of `--call` names this call. */
-export const isWantedCall = (call: string, wanted: readonly string[]): boolean =>
+/** Whether `--call` is absent, or one of its values names this call. */
+export const isWantedCall = (call: string, wanted: readonly string[] | undefined): boolean =>
+  wanted === undefined ||
   [call, call.replace(/^\w+:/, ''), nameForJava(call)].some(
     (spelling) => spelling !== undefined && wanted.includes(spelling),
   );

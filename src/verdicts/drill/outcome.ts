@@ -1,10 +1,13 @@
 // Decides from its rows whether a drill has passed. Pure.
 import type { DrillRow } from './rows.js';
 
-interface Demands {
-  readonly strict: boolean | undefined;
+export interface RowDemands {
+  readonly strict?: boolean | undefined;
   /** whether the baseline has the same failure */
   readonly isAccepted: (row: DrillRow) => boolean;
+}
+
+interface Demands extends RowDemands {
   /** false if the drill was stopped or interrupted */
   readonly isComplete: boolean;
   /** whether it has reached its limit on runs with places left */
@@ -14,18 +17,19 @@ interface Demands {
 /** @returns also the rows, marked as required or accepted */
 export function judgeDrill(
   collected: readonly DrillRow[],
-  { strict, isAccepted, isComplete, isPartial }: Demands,
+  demands: Demands,
 ): { rows: DrillRow[]; passed: boolean } {
-  const rows = collected
-    .map((row) => (strict ? requireResult(row) : row))
-    .map((row): DrillRow => (hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row));
+  const { strict, isComplete, isPartial } = demands;
+  const rows = collected.map((row) => markRow(row, demands));
   const hasPassingRows = !rows.some(isNewFailure) && !rows.every(showsNothing);
   return { rows, passed: isComplete && hasPassingRows && !(strict && isPartial) };
 }
 
 /** `--strict` fails a row that was not reached or is inconclusive. */
-function requireResult(row: DrillRow): DrillRow {
-  return showsNothing(row) && !hasFailed(row) ? { ...row, required: true } : row;
+export function markRow(given: DrillRow, { strict, isAccepted }: RowDemands): DrillRow {
+  const isRequired = strict && showsNothing(given) && !hasFailed(given);
+  const row: DrillRow = isRequired ? { ...given, required: true } : given;
+  return hasFailed(row) && isAccepted(row) ? { ...row, accepted: true } : row;
 }
 
 export function hasFailed({ run, result, required, probes }: DrillRow): boolean {

@@ -8,7 +8,7 @@ export interface DrillPlan {
   /** the files for the report in JSON and in JUnit's XML */
   readonly report?: string | undefined;
   readonly junit?: string | undefined;
-  /** lists the rows that passed, even on a terminal */
+  /** lists each run, and shortens no explanation */
   readonly all?: boolean | undefined;
   /** the time limit of each run, in seconds */
   readonly timeout?: number | undefined;
@@ -48,6 +48,10 @@ export interface DrillPlan {
 /** A server is judged by its recovery, and not by the work that the command has done. */
 export const isForServer = ({ probe, mustRecover }: DrillPlan): boolean =>
   probe !== undefined || mustRecover === true;
+
+/** A saved report may become a baseline, which must have every failed row. */
+export const stopsAtFailedRow = ({ report, junit, exhaustive, places }: DrillPlan): boolean =>
+  report === undefined && junit === undefined && !exhaustive && places === undefined;
 
 /** Whether `--duration` sets how long a failure lasts. */
 export const takesDuration = (name: FailureName): boolean =>

@@ -17,15 +17,15 @@ export function announceRuns(runs: number, normalMs: number): void {
 
 interface RunNumber {
   readonly number: number;
-  /** grows if a run has to be split */
-  readonly total: number;
+  readonly total: number | undefined;
 }
 
 /** A log gets the failure's name, because scripts find a row by its description. */
 export function showRun(name: FailureName, { number, total }: RunNumber): void {
   const { description } = FAILURES[name];
-  if (process.stderr.isTTY) replaceLine(`Drill: ${number} of ${total}, ${description} …`);
-  else note(`[${number}/${total}] injecting ${name}`);
+  const ofTotal = total === undefined ? '' : ` of ${total}`;
+  if (process.stderr.isTTY) replaceLine(`Drill: run ${number}${ofTotal}, ${description} …`);
+  else note(`[${number}/${total ?? '?'}] injecting ${name}`);
 }
 
 export function clearProgress(): void {

@@ -1,23 +1,24 @@
 // The report of a drill, for the terminal and for CI.
 import { count, formatRemark, listRemarks } from '../analysis/record-text.js';
-import { printable } from '../../core/text/printable-text.js';
-import { EXIT, table } from '../../terminal/output.js';
+import { EXIT } from '../../terminal/output.js';
 import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
-import { formatTried, formatUntried } from './places/coverage-text.js';
+import { formatUntried } from './places/coverage-text.js';
 import { formatCauses } from './findings/causes.js';
-import { formatDetails, formatOutput } from './findings/row-finding.js';
-import { formatPlace, formatResult } from './row-text.js';
+import { formatDetails, formatOutput, type Layout } from './findings/row-finding.js';
+import { formatResult } from './row-text.js';
+import { formatFailureTable, formatRunTable } from './tables.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
+import type { DrillPlan } from './plan.js';
 import type { DrillReport, DrillRow } from './rows.js';
 import { formatRepeatedTests } from './subsets/repeated-tests.js';
 
 const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
-const NONE_CONCLUSIVE = 'No row is conclusive, so the drill has shown nothing.';
-const PASSES_HIDDEN = ' --all lists the rows that passed.';
+const NONE_CONCLUSIVE = 'No run is conclusive, so the drill has shown nothing.';
 const PARTIAL = 'The drill has not tried every place, which --strict does not allow.';
-const NO_ROW = 'no row showed how the program handles a failure';
-const INTERRUPTED = 'The drill was interrupted, so its remaining rows are missing.';
+const NO_ROW = 'no run showed how the program handles a failure';
+const INTERRUPTED = 'The drill was interrupted, so its remaining runs are missing.';
+const SCREEN_LINES = 40;
 
 function formatSummary({ rows, stopped, interrupted, partial }: DrillReport): string {
   const passed = rows.filter(({ result }) => result === 'passed');
@@ -31,7 +32,7 @@ function formatSummary({ rows, stopped, interrupted, partial }: DrillReport): st
     'not reached': rows.filter(({ result }) => result === 'not reached').length,
   };
   const parts = Object.entries(counts).flatMap(([what, n]) => (n > 0 ? `${n} ${what}` : []));
-  const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished rows.' : '';
+  const hint = counts.unfinished > 0 ? ' keyspan drill --strict fails unfinished runs.' : '';
   const gap = stopped !== undefined || interrupted || partial ? ', but runs are missing' : '';
   return `Drill: ${parts.join(', ') || 'no rows'}${gap}.${hint}`;
 }
@@ -59,9 +60,7 @@ function listFailureReasons({ stopped, rows }: DrillReport): string[] {
   };
   const reasons: string[] = [];
   for (const [outcome, group] of Object.entries(groups)) {
-    if (group.length === 0) continue;
-    const names = new Set(group.map(({ failure }) => failure));
-    reasons.push(`${count(group.length, 'row')} ${outcome} (${[...names].join(', ')})`);
+    if (group.length > 0) reasons.push(`${count(group.length, 'run')} ${outcome}`);
   }
   if (stopped !== undefined) reasons.push('the drill stopped early, for the reason above');
   if (reasons.length > 0) return reasons;
@@ -74,53 +73,41 @@ function explainFailure(report: DrillReport): string[] {
   return [explainExitCode(EXIT.failed, listFailureReasons(report))];
 }
 
-function formatTable(rows: readonly DrillRow[]): string | undefined {
-  if (rows.length === 0) return undefined;
-  const hasTests = rows.some(({ place, injected }) => place && injected?.test !== undefined);
-  const cells = rows.map((row) => [
-    row.description,
-    row.injected?.program ?? '-',
-    formatPlace(row),
-    ...(hasTests ? [printable((row.place && row.injected?.test) || '-')] : []),
-    formatResult(row),
-  ]);
-  const columns = ['failure', 'program', 'injected at', ...(hasTests ? ['test'] : []), 'result'];
-  return table(columns, cells);
-}
-
-const isPlainPass = (row: DrillRow): boolean =>
-  row.result === 'passed' && !needsAttention(row) && !row.warning;
-
-export function formatReport(report: DrillReport, { listsPasses = true } = {}): string {
+/** Without `--all`, the explanations are shortened if the report would not fit on one screen. */
+export function formatReport(report: DrillReport, plan: Pick<DrillPlan, 'all'> = {}): string {
   const { stopped, normal, rows } = report;
   const remarks = listRemarks(report).map((remark) => formatRemark(remark).join('\n'));
   if (stopped !== undefined && rows.length === 0) {
-    return [stopped, ...indent(formatOutput(normal)), ...remarks, ...explainFailure(report)].join(
-      '\n',
-    );
+    const output = indent(formatOutput(normal));
+    return [stopped, ...output, ...remarks, ...explainFailure(report)].join('\n');
   }
-  const listed = listsPasses ? rows : rows.filter((row) => !isPlainPass(row));
   const explained = rows.filter(needsDetails);
-  // an unfinished row has its warning in its details
-  const warned = rows.filter(({ warning, unfinished }) => warning && !unfinished);
+  // the others have their warnings in their details
+  const warned = rows.filter((row) => row.warning && !row.unfinished && !needsDetails(row));
+  const warnings = new Set(warned.map(({ warning }) => `Warning: ${warning}`));
   const end = [
-    formatTried(report) + (listed.length < rows.length ? PASSES_HIDDEN : ''),
+    explainNoPass(report),
     report.repeated && formatRepeatedTests(report.repeated),
     formatUntried(report),
     ...explainFailure(report),
     formatSummary(report),
   ];
-  return [
-    formatTable(listed),
-    ...formatCauses(explained.filter(isNewFailure)),
-    ...formatCauses(explained.filter((row) => !isNewFailure(row))),
-    ...new Set(warned.map(({ warning }) => `Warning: ${warning}`)),
-    ...remarks,
-    explainNoPass(report),
-    end.filter(Boolean).join('\n'),
-  ]
-    .filter(Boolean)
-    .join('\n\n');
+  const assemble = (layout: Layout): string =>
+    [
+      rows.length > 0 && (plan.all ? formatRunTable(rows) : formatFailureTable(report)),
+      ...formatCauses(explained.filter(isNewFailure), layout),
+      ...formatCauses(
+        explained.filter((row) => !isNewFailure(row)),
+        layout,
+      ),
+      [...warnings].join('\n'),
+      ...remarks,
+      end.filter(Boolean).join('\n'),
+    ]
+      .filter(Boolean)
+      .join('\n\n');
+  const full = assemble('full');
+  return plan.all || full.split('\n').length <= SCREEN_LINES ? full : assemble('brief');
 }
 
 function toTestCase(row: DrillRow): TestCase {

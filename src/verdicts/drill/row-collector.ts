@@ -7,7 +7,7 @@ import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { listVaryingWork } from './judge/work.js';
 import { NormalRuns } from './normal-runs.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
-import { hasFailed, needsAttention, showsNothing } from './outcome.js';
+import { hasFailed, isNewFailure, markRow, needsAttention, type RowDemands } from './outcome.js';
 import type { Coverage } from './places/coverage.js';
 import { describePlace, locateHits } from './places/hits.js';
 import type { Places } from './places/places.js';
@@ -15,8 +15,8 @@ import { RunQueue } from './places/run-queue.js';
 import { SharedFailures, toInconclusive, type SharedFailure } from './places/shared-failures.js';
 import type { KnownSite } from './places/sites.js';
 import { isMissed, type Batch, type Trial } from './places/trial.js';
-import { formatRepetition, isForServer, type RowChoice } from './plan.js';
-import { showRun } from './progress.js';
+import { formatRepetition, isForServer, stopsAtFailedRow, type RowChoice } from './plan.js';
+import { announceRuns, showRun } from './progress.js';
 import { describeFailure, judgeRun, type DrillRow } from './rows.js';
 import { runWithFailure, type Drill } from './runs.js';
 import type { Schedule } from './schedule.js';
@@ -43,7 +43,7 @@ export class RowCollector {
   gaps: readonly Gap[] = [];
   /** whether the limit on runs has ended it */
   isPartial = false;
-  readonly #drill: Drill;
+  readonly #drill: Drill & RowDemands;
   /** those of the whole command */
   readonly #normals: NormalRuns;
   readonly #coverage: Coverage;
@@ -53,7 +53,12 @@ export class RowCollector {
   readonly #sharedFailures = new SharedFailures();
   #runs = 0;
 
-  constructor(drill: Drill, normal: ObservedRun, schedule: Schedule, coverage: Coverage) {
+  constructor(
+    drill: Drill & RowDemands,
+    normal: ObservedRun,
+    schedule: Schedule,
+    coverage: Coverage,
+  ) {
     this.#coverage = coverage;
     this.#drill = drill;
     this.#normals = new NormalRuns(drill, normal);
@@ -75,11 +80,6 @@ export class RowCollector {
     return [...new Set(sets.flatMap(({ all }) => listVaryingWork(all)))];
   }
 
-  /** how many runs the drill makes if all of them pass */
-  get plannedRuns(): number {
-    return Math.min(this.#runs + this.#queue.size, this.#runsMax);
-  }
-
   get #runsMax(): number {
     const { exhaustive, maxRuns = LIMITS.drill_runs_max } = this.#drill;
     return exhaustive ? Infinity : maxRuns;
@@ -95,11 +95,14 @@ export class RowCollector {
   }
 
   async #runAll(): Promise<void> {
+    // no other drill knows how many runs it will split or give up
+    const total = this.#drill.exhaustive ? this.#queue.size : undefined;
+    if (total !== undefined) announceRuns(total, this.#normals.first.ms);
     for (let batch = this.#queue.take(); batch; batch = this.#queue.take()) {
       this.isPartial = this.#runs >= this.#runsMax;
       if (this.isPartial) return;
       this.#runs += 1;
-      showRun(batch.failure.failure, { number: this.#runs, total: this.plannedRuns });
+      showRun(batch.failure.failure, { number: this.#runs, total });
       const ofSubset = await this.subsets?.tryBatch(batch, (tried) =>
         hasFailed(this.#judge(tried)),
       );
@@ -132,6 +135,7 @@ export class RowCollector {
     const { batch, failure, run, normals } = trial;
     const hit = trial.hits.map(({ site }) => site);
     const isSingle = batch.places.length === 1 || (run.hitSites?.length === 1 && hit.length === 1);
+    this.#coverage.noteKeys(trial.hits);
     let row = this.#judge(trial);
     // further normal runs may replace the installation
     const name = `${failure.name}-${this.#runs}`;
@@ -149,10 +153,13 @@ export class RowCollector {
 
     this.#queue.noteRow(batch, hit, { hasFailed: hasFailed(row) });
     const planned = batch.places.length === 1 ? batch.places : [];
-    const result = showsNothing(row) ? 'inconclusive' : 'tried';
-    this.#coverage.noteRow(batch.failure, { planned, hit }, result);
+    this.#coverage.noteRow(batch.failure, { planned, hit }, row);
     const placed = this.#addPlaces(row, trial);
     this.#rows.get(failure.name)?.push(keepOutput(placed, run, { name, logs }));
+    const isSettled = stopsAtFailedRow(this.#drill) && isNewFailure(markRow(placed, this.#drill));
+    if (!isSettled) return;
+    this.#queue.drop(batch.failure);
+    this.#coverage.noteStop(batch.failure);
   }
 
   #judge({ batch, failure, run, hits, normals }: Trial): DrillRow {
@@ -168,10 +175,11 @@ export class RowCollector {
     const hitPlace = all.length === 1 ? all[0] : undefined;
     const place = hitPlace?.name;
     const places = hitPlace ? undefined : all.map(({ name }) => name);
+    const shownPlaces = shown.map(({ site }) => this.#coverage.name(batch.failure, site));
     // the tests of the batch's other places have run too, and the harm may have shown there
     const needsAllTests = place !== undefined && batch.places.length > 1 && Boolean(this.subsets);
-    const repeat = this.#repeat({ name: row.failure, places: place ? [place] : [], needsAllTests });
-    return { ...row, place, places, hitPlace, repeat };
+    const choice = { name: row.failure, places: place ? shownPlaces : [], needsAllTests };
+    return { ...row, place, places, shownPlaces, hitPlace, repeat: this.#repeat(choice) };
   }
 
   #addSharedFailure({ trial, row, suspects, name }: SharedFailure): void {
@@ -182,8 +190,10 @@ export class RowCollector {
         batch.failure,
         hits.find((hit) => hit.site === site) ?? { site, isRenamed: true },
       ).name;
-    const repeat = this.#repeat({ name: row.failure, places: batch.places.map(namePlace) });
-    const placed = { ...row, places: suspects.map(namePlace), repeat };
+    const show = (site: KnownSite): string => this.#coverage.name(batch.failure, site);
+    const repeat = this.#repeat({ name: row.failure, places: batch.places.map(show) });
+    const shownPlaces = suspects.map(show);
+    const placed = { ...row, places: suspects.map(namePlace), shownPlaces, repeat };
     const kept = keepOutput(placed, run, { name, logs: undefined });
     this.#rows.get(row.failure)?.push(toInconclusive(kept, { isPartial: this.isPartial }));
   }

@@ -1,4 +1,4 @@
-// The cells of a row in a drill's table. Scripts search for their words.
+// The words for the place and the result of a drill's row.
 import { count } from '../analysis/record-text.js';
 import { needsAttention } from './outcome.js';
 import { nameCall } from './call-names.js';
@@ -12,27 +12,38 @@ const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_00
 export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
   signal ? `killed by ${signal}` : `exit code ${code}`;
 
-export const formatPlace = ({ place, places }: DrillRow): string =>
-  place ?? (places ? count(places.length, 'place') : '-');
+export function formatPlace({ place, places, shownPlaces }: DrillRow): string {
+  return places ? count(places.length, 'place') : (shownPlaces?.[0] ?? place ?? '-');
+}
 
-function formatOutcome(row: DrillRow): string {
+/** From the worst to the best. */
+export const VERDICTS = [
+  'FAILED',
+  'HUNG',
+  'not reached',
+  'inconclusive',
+  'UNFINISHED',
+  'accepted',
+  'passed',
+] as const;
+
+export function formatVerdict(row: DrillRow): (typeof VERDICTS)[number] {
+  const { result, accepted, unfinished } = row;
+  if (accepted) return 'accepted';
+  if (result === 'failed') return 'FAILED';
+  if (result === 'hung') return 'HUNG';
+  return result === 'passed' && unfinished ? 'UNFINISHED' : result;
+}
+
+function formatEnding(row: DrillRow): string | undefined {
   const { result, run, unfinished, reason, stoppedCleanly, failedAttempt } = row;
-  if (!run) return 'not reached: the command makes no such call';
-  switch (result) {
-    case 'hung':
-      return reason ? 'HUNG, kept waiting' : `HUNG, stopped after ${formatSeconds(run.ms)}`;
-    case 'passed':
-      if (stoppedCleanly) return 'passed, stopped cleanly';
-      return unfinished ? 'passed, but UNFINISHED' : 'passed';
-    case 'failed':
-      if (failedAttempt) return 'FAILED, failed attempt';
-      if (unfinished) return 'FAILED, unfinished';
-      return run.code === 0 ? 'FAILED' : `FAILED, ${formatExit(run)}`;
-    case 'not reached':
-      return run.code === 0 ? 'not reached' : `not reached, and FAILED, ${formatExit(run)}`;
-    case 'inconclusive':
-      return 'inconclusive';
-  }
+  if (!run) return 'the command makes no such call';
+  if (result === 'hung') return reason ? 'kept waiting' : `stopped after ${formatSeconds(run.ms)}`;
+  if (stoppedCleanly) return 'stopped cleanly';
+  if (result === 'passed' || result === 'inconclusive') return undefined;
+  if (failedAttempt) return 'failed attempt';
+  if (unfinished) return 'unfinished';
+  return run.code === 0 ? undefined : formatExit(run);
 }
 
 function formatRecovery(row: DrillRow): string | undefined {
@@ -41,21 +52,22 @@ function formatRecovery(row: DrillRow): string | undefined {
   if (!needsAttention(row) && row.failure !== 'kms-away') return undefined;
   const { recovered, restarted, failedCalls } = row.recovery;
   if (!recovered) return 'never recovered';
+  if (!row.isRecoveryKnown) return undefined;
   if (row.probes) return 'recovered';
   const calls = `${failedCalls} failed call${failedCalls === 1 ? '' : 's'}`;
   return `recovered ${restarted ? 'in a new process ' : ''}after ${calls}`;
 }
 
-export const formatResult = (row: DrillRow): string =>
+export const listDetails = (row: DrillRow): string[] =>
   [
-    formatOutcome(row),
+    formatEnding(row),
     row.violation,
     formatRecovery(row),
     hasIgnoredList(row.unreadPages) && 'marker never followed',
     row.probes && `${row.probes.failed} of ${row.probes.sent} probes failed`,
     row.phases && `in ${row.phases.join(' and ')}`,
     row.required && 'which --strict fails',
-    row.accepted && 'as in the baseline',
-  ]
-    .filter(Boolean)
-    .join(', ');
+  ].filter((detail) => typeof detail === 'string');
+
+export const formatResult = (row: DrillRow): string =>
+  [formatVerdict(row), ...listDetails(row)].join(', ');

@@ -13,13 +13,7 @@ import type { RunRecord } from '../../protocol/keyspan/record.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
 import { isForServer, type DrillPlan } from './plan.js';
-import {
-  advise,
-  judgeRepetition,
-  suggestBaseline,
-  type Diagnosis,
-  type PossibleRetry,
-} from './advice.js';
+import { advise, knowsWhoWentOn, suggestBaseline, type Diagnosis } from './advice.js';
 import { countSuccesses, type Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findFailedAttempt, warnOfFailedAttempts } from './judge/attempts.js';
@@ -59,6 +53,8 @@ export interface DrillRow extends Verdict, Diagnosis {
   readonly place?: string | undefined;
   /** the places of a row that has several. Such a row has passed or is inconclusive */
   readonly places?: readonly string[] | undefined;
+  /** the place or the places, as the text names them. Saved reports do not have it */
+  readonly shownPlaces?: readonly string[] | undefined;
   /** only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;
   /** those of the calls that were hit. Without `--include-set-up`, absent if all were a test's */
@@ -85,8 +81,8 @@ export interface DrillRow extends Verdict, Diagnosis {
   /** set if the JCE provider made the call */
   readonly java?: true | undefined;
   readonly unreadPages?: UnreadPages | undefined;
-  /** only the text of the report uses it */
-  readonly possibleRetry?: PossibleRetry | undefined;
+  /** whether the text may speak of a recovery. Saved reports do not have it */
+  readonly isRecoveryKnown?: boolean | undefined;
   /** what the program that got the failure did next */
   readonly later: readonly LaterCalls[];
   readonly warning?: string | undefined;
@@ -121,7 +117,7 @@ export interface DrillReport
 
 /** The report in its released format, whose rows lack the fields for Keyspan's own use. */
 export function toSavedReport(report: DrillReport): DrillReport {
-  return { ...report, rows: report.rows.map(toSavedRow) };
+  return { ...report, tallies: undefined, rows: report.rows.map(toSavedRow) };
 }
 
 const toSavedRow = (row: DrillRow): DrillRow => ({
@@ -129,7 +125,8 @@ const toSavedRow = (row: DrillRow): DrillRow => ({
   advice: [row.advice, ...suggestBaseline(row)].join(' '),
   symptom: undefined,
   commonCause: undefined,
-  possibleRetry: undefined,
+  isRecoveryKnown: undefined,
+  shownPlaces: undefined,
   hitPlace: undefined,
 });
 
@@ -240,7 +237,7 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
     ...(failedAttempt && { failedAttempt: true }),
     ...(isJava && { java: true }),
     unreadPages: fired && run.unreadPages,
-    possibleRetry: judgeRepetition(runs),
+    isRecoveryKnown: knowsWhoWentOn(runs),
     later,
     warning: unfinished ?? joinWarnings(name, verdict, runs),
   };

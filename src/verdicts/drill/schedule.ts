@@ -1,7 +1,8 @@
 // Chooses the places that a drill is to try, from its normal run. Pure.
+import { usesCryptography } from '../../protocol/keyspan/drill/call-kinds.js';
 import { FAILURE_NAMES, type FailureName } from '../../protocol/keyspan/drill/drill.js';
 import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
-import { isWantedCall, type Normal } from './failures.js';
+import type { Normal } from './failures.js';
 import { Places } from './places/places.js';
 import type { FailurePlaces } from './places/run-queue.js';
 import type { KnownSite } from './places/sites.js';
@@ -16,12 +17,10 @@ export interface Schedule {
   readonly untested: Pick<DrillReport, 'notApplicable' | 'leftOut'>;
 }
 
-function selectSites(places: Places, plan: DrillPlan): KnownSite[] {
-  const named = plan.places?.flatMap((name) => places.findByName(name));
-  return [...new Set(named ?? places.sites)]
-    .filter(({ call }) => plan.calls === undefined || isWantedCall(call, plan.calls))
+const selectSites = (places: Places, plan: DrillPlan): KnownSite[] =>
+  places
+    .select(plan)
     .filter((site) => [undefined, 'own-fault'].includes(places.findObstacle(site)));
-}
 
 /**
  * A program that may stop gets no further than the first place. A server's recovery is measured
@@ -40,7 +39,9 @@ export function scheduleRuns(plan: DrillPlan, normal: Normal): Schedule {
   const failures = names.map((name) => {
     const places = new Places(name, normal);
     const sites = selectSites(places, plan).filter((site) => !places.findObstacle(site));
-    return { failure: places, places: places.sort(sites), isShared: sharesRuns(name, plan) };
+    const sorted = places.sort(sites);
+    const first = sorted.filter(({ call }) => usesCryptography(call));
+    return { failure: places, places: sorted, first, isShared: sharesRuns(name, plan) };
   });
   const untested = {
     // a failure that the user has named gets a row instead

@@ -15,7 +15,7 @@ const IS_NO_ROOT = `if ${LIST_KEYS}; then exit 9; fi`;
 test('each run of a drill is the role', async () => {
   const script = `${IS_NO_ROOT}; ${ENCRYPT} || ${ENCRYPT} || ${ENCRYPT} || ${ENCRYPT}`;
   const words = 'drill --as role/app --only kms-throttles --call kms:Encrypt';
-  const stderr = '[0/?] the normal run\n[1/1] injecting kms-throttles\n';
+  const stderr = '[0/?] the normal run\n[1/?] injecting kms-throttles\n';
   expect(await runScript(words, SEED, script)).toMatchObject({ code: 0, stderr });
 });
 

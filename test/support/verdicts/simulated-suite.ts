@@ -123,12 +123,13 @@ export async function drillSuite(suite: Suite, plan: DrillPlan = {}) {
       return run;
     },
   };
-  const drill = { ...plan, runner };
+  const drill = { isAccepted: () => false, ...plan, runner };
   const normal = await runNormally(drill);
   const schedule = scheduleRuns(drill, normal);
   const coverage = new Coverage(
     schedule.failures.map(({ failure }) => failure),
     normal,
+    drill,
   );
   const collector = new RowCollector(drill, normal, schedule, coverage);
   await collector.collect();

@@ -23,7 +23,7 @@ test('a command that gives up fails, and a baseline accepts that', async () => {
   const options = '--only session-lost --call C_GenerateRandom';
   const { code, stdout, report, file } = await drill(options, script);
   expect(code).toBe(1);
-  expect(stdout).toMatch(/FAILED, unfinished[^]*never completed[^]*gave up/);
+  expect(stdout).toMatch(/never completed[^]*FAILED, unfinished[^]*gave up/);
   // the second program's calls are not a recovery
   expect(report.rows[0]?.later.map(({ call }) => call)).not.toContain('C_OpenSession');
   const accepted = await drill(`${options} --baseline ${file}`, script);

@@ -57,7 +57,7 @@ test(
         return (await promisify(execFile)('bash', ['-eu', '-c', script], { cwd, env })).stdout;
       },
     );
-    expect(readFileSync(join(cwd, 'drill.xml'), 'utf8')).toContain('tests="8" failures="0"');
+    expect(readFileSync(join(cwd, 'drill.xml'), 'utf8')).toContain('tests="14" failures="0"');
   },
   SLOW_MS,
 );
@@ -94,7 +94,9 @@ test(
     const careful = await drill(options, command, env);
     expect(careful.results).toEqual([
       expect.stringMatching(/^hsm-dies C_\w+ .*passed$/),
-      expect.stringMatching(/^login-lost C_\w+ CKR_USER_NOT_LOGGED_IN passed$/),
+      'hsm-dies C_GenerateKeyPair passed',
+      'login-lost C_Sign CKR_USER_NOT_LOGGED_IN passed',
+      'login-lost C_GenerateKeyPair CKR_USER_NOT_LOGGED_IN passed',
       'response-lost C_GenerateKeyPair CKR_DEVICE_ERROR passed',
     ]);
     expect(careful.code).toBe(0);

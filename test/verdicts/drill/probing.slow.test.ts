@@ -97,7 +97,7 @@ test('a server is stopped with SIGTERM, and its last calls do not count', async 
   expect(report.rows).toMatchObject([{ result: 'passed', recovery: { recovered: true } }]);
   expect(Object.keys(report.normal.calls)).toEqual(['kms:GenerateRandom']);
   expect(isLocked).toBe(false);
-  expect(stderr).toBe('[0/?] the normal run\n[1/1] injecting kms-internal-error\n');
+  expect(stderr).toBe('[0/?] the normal run\n[1/?] injecting kms-internal-error\n');
 });
 
 test('probes that only a cache answers show nothing, so the drill fails', async () => {

@@ -127,17 +127,17 @@ test('a plain drill passes a correct job everywhere, and ends with three lines',
   const { code, stdout, report } = await drill('--strict', command);
   expect(code, stdout).toBe(0);
   const shared = report.rows.filter(({ failure }) => failure !== 'request-refused');
-  expect(shared.map(({ places }) => places?.length)).toEqual([6, 6]);
+  expect(shared.map(({ places }) => places?.length)).toEqual([4, 2, 4, 2]);
   expect(stdout.trimEnd().split('\n\n').at(-1)?.split('\n')).toEqual([
-    expect.stringMatching(/^Tried 18 of 18 places/),
-    expect.stringMatching(/^Not tried: kms-hangs, kms-away, .*such as a moved alias\.$/),
-    'Drill: 8 passed.',
+    expect.stringMatching(/^Not tried: kms-hangs, kms-away, .*the normal run does not reach\.$/),
+    'Drill: 10 passed.',
   ]);
+  expect(stdout.match(/ passed +6 of 6 /g)).toHaveLength(3);
 
   const partial = await drill('--max-runs 3', command);
   expect([partial.code, partial.report.partial]).toEqual([0, true]);
   expect(partial.stdout).toContain('Drill: 3 passed, but runs are missing.');
-  expect(partial.stdout).toMatch(/is partial.*\nNot tried: request-refused at Decrypt with alias/);
+  expect(partial.stdout).toMatch(/Not tried: kms-throttles at DescribeKey with alias.*is partial/);
   expect((await drill('--max-runs 1 --strict', command)).code).toBe(1);
 });
 

@@ -2,17 +2,16 @@
 // Whole reports of real drills. After a change, run this file with --update and read the diff.
 import { expect, test } from 'vitest';
 import { RunDirectory } from '../../support/daemon/run-directory.js';
-import { atTerminal } from '../../support/daemon/terminal-dialogue.js';
-import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { writeProgram } from '../../support/verdicts/kms-program.js';
 
-async function drill(options: string, body: string): Promise<string> {
+async function drill(options: string, body: string, more: string[] = []): Promise<string> {
   using directory = new RunDirectory('drill');
   const command = writeProgram(body);
   const { code, stdout } = await directory.run([
     '--hsms',
     '1',
     ...options.split(' '),
+    ...more,
     '--',
     ...command,
   ]);
@@ -27,7 +26,7 @@ async function expectReport(name: string, options: string, body: string): Promis
 test('several later calls are a table, and a row without a run says what to do', async () => {
   const body = `for (let i = 0; i < 8; i++) await random().catch(() => {});
     await kms.listKeys().catch(() => {});`;
-  await expectReport('unfinished', '--strict --only kms-throttles,session-lost', body);
+  await expectReport('unfinished', '--all --strict --only kms-throttles,session-lost', body);
 });
 
 test('a command that cannot run twice is told why the drill fails', async () => {
@@ -48,23 +47,8 @@ test('a program that has retried is not told to retry when its command fails', a
   const body = `await random().catch(random);
     require('node:fs').mkdirSync(__filename + '.out');`;
   const report = await drill('--only kms-internal-error', body);
-  expect(report).toContain('Fix:  The program made up for the failed call');
+  expect(report).toContain("Fix:  Look for the cause in the command's output");
   expect(report).not.toContain('AWS_MAX_ATTEMPTS');
-});
-
-test.each([
-  ['fails before its last call', 'process.exit(3)'],
-  ['hangs', 'setInterval(() => {}, 1_000)'],
-])('a program that may have retried, and %s, is told of other causes', async (_name, fault) => {
-  const body = `let hasRetried = false;
-    for (let i = 0; i < 8; i++) {
-      await random().catch(() => { hasRetried = true; return random(); });
-      if (i === 5 && hasRetried) ${fault};
-    }`;
-  const report = await drill('--only kms-internal-error --timeout 10', body);
-  expect(report).toContain('Later calls succeeded, so the program may already do this.');
-  // the calls do not show whether one was a retry
-  expect(report).toMatch(/The application then called GenerateRandom \d times/);
 });
 
 test('a program whose requests were all refused is told which credentials to use', async () => {
@@ -75,17 +59,17 @@ test('a program whose requests were all refused is told which credentials to use
   expect(report).not.toContain('No call reached Keyspan');
 });
 
-const MAY_RETRY = 'the program may already do this';
+const RECOVERED = 'recovered after';
 
-test('a call of the next test is not taken for a retry', async () => {
+test('without a kit, a later call is not taken for a recovery', async () => {
   const body = `for (let i = 0; i < 8; i++) await random().catch(() => { process.exitCode = 1; });`;
-  expect(await drill('--only kms-internal-error', body)).not.toContain(MAY_RETRY);
+  expect(await drill('--only kms-internal-error', body)).not.toContain(RECOVERED);
 });
 
 test.each([
   ['another test is not', 'random()', false],
   ['the same test is', 'random().catch(() => random().then(() => assert.fail()))', true],
-])('with a kit, a later call of %s taken for a retry', async (_, call, isClaimed) => {
+])('with a kit, a later call of %s taken for a recovery', async (_, call, isClaimed) => {
   const body = `const keyspan = await loadKit().connectKeyspan();
     for (const name of ['first', 'second', 'third']) {
       const test = await keyspan.beginTest(name);
@@ -94,34 +78,26 @@ test.each([
     }
     await keyspan.stop();`;
   const report = await drill('--only kms-internal-error', body);
-  expect(report.includes(MAY_RETRY), report).toBe(isClaimed);
-  expect(report).not.toContain('If the command runs several tests');
+  expect(report.includes(RECOVERED), report).toBe(isClaimed);
+});
+
+test('a key has one name at its creation, its first use and its other calls', async () => {
+  const body = `const { KeyId } = (await kms.createKey()).KeyMetadata;
+    await kms.encrypt({ KeyId, Plaintext: Buffer.of(1) });`;
+  const only = '--only response-lost,not-yet-visible,kms-internal-error';
+  const report = await drill(only, body);
+  expect(new Set(report.match(/with [a-z ]*key \d/g))).toEqual(new Set(['with created key 1']));
+
+  const names = ['CreateKey with key 1', 'Encrypt with new key 1', 'CreateKey with created key 1'];
+  for (const name of names) {
+    const place = ['--place', `${name} in node app.cjs`];
+    const repeated = await drill('--only response-lost,not-yet-visible', body, place);
+    expect(repeated).toMatch(/FAILED +0 of 1 /);
+  }
 });
 
 test('the operator of a job that gives up with exit code 0 is told not to trust that code', async () => {
   const body = 'try { for (let i = 0; i < 8; i++) await random(); } catch {}';
   const report = await drill('--strict --only kms-internal-error', body);
   expect(report).toContain("Check a job's results instead of its exit code");
-});
-
-test('a terminal gets the rows that passed only with --all', async () => {
-  const command = writeProgram('await random().catch(random);');
-  const show = (...options: string[]) => {
-    const words = [
-      'drill',
-      '--hsms',
-      '1',
-      '--only',
-      'kms-internal-error',
-      ...options,
-      '--',
-      ...command,
-    ];
-    return atTerminal('dist/cli/keyspan.cjs', words, { home: temporaryDirectory(), steps: [] });
-  };
-  const row = /GenerateRandom in node app.cjs +passed/;
-  const { screen } = await show();
-  expect(screen).toContain('Drill: 1 passed.');
-  expect(screen).not.toMatch(row);
-  expect((await show('--all')).screen).toMatch(row);
 });

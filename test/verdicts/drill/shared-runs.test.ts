@@ -49,7 +49,9 @@ test('only the smallest such runs stay', async () => {
 
 test('a place that fails alone explains only the runs that had it', async () => {
   expect(listDoubts(await drillSuite(createSuite('abcd', Infinity, 'a'), LOST))).toEqual([]);
-  const doubts = listDoubts(await drillSuite(createSuite('abcd', 1, 'a'), LOST));
+  const doubts = listDoubts(
+    await drillSuite(createSuite('abcd', 1, 'a'), { ...LOST, report: 'file' }),
+  );
   expect(doubts.map(({ places }) => places)).toEqual([[place('c'), place('d')]]);
 });
 

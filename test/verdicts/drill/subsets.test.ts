@@ -20,7 +20,8 @@ const drillWhole = async (suite: Suite, plan: object) =>
 
 test('a run has the test of its place, and its neighbors that make the same call', async () => {
   const tests = { a: encrypting('a'), ...listIdle(100), b: swallowing('b'), c: encrypting('c') };
-  const { rows, executions, repeated } = await drillSuite({ tests }, REFUSED);
+  const plan = { ...REFUSED, report: 'file' };
+  const { rows, executions, repeated } = await drillSuite({ tests }, plan);
   expect(rows).toEqual([
     'request-refused at Encrypt with a in runner: passed',
     'request-refused at Encrypt with b in runner: failed',

@@ -53,11 +53,13 @@ test.each([
   ["Keyspan's module", SERVER],
   ['SoftHSM2', WATCHED],
 ])('with %s, --must-recover fails only a server that stays broken', async (_, server) => {
-  const options = '--must-recover --only session-lost,library-stuck';
+  const options = '--all --must-recover --only session-lost,library-stuck';
   const { code, stdout } = await drill(options, `${server} reconnect`);
   expect(code).toBe(1);
-  expect(stdout).toMatch(/session is lost +python.* passed.*, recovered after 1 failed call\n/);
-  expect(stdout).toMatch(/library is stuck .* FAILED.*, never recovered\n/);
+  expect(stdout).toMatch(
+    /session is lost +python.* (?:passed|UNFINISHED) .* recovered after 1 failed call\n/,
+  );
+  expect(stdout).toMatch(/library is stuck .* FAILED .*never recovered\n/);
   expect(stdout).toContain('call C_Finalize and C_Initialize');
   expect(stdout).not.toContain('Discard the session');
   expect(stdout).toContain('  ERROR in C_Sign\n');

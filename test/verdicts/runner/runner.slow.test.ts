@@ -53,7 +53,7 @@ test('a drill whose daemon dies fails, and reports the rows that it has', async 
   );
   expect(code).toBe(1);
   expect(stderr).toBe(
-    '[0/?] the normal run\n[1/2] injecting session-lost\n[2/2] injecting hsms-away\n',
+    '[0/?] the normal run\n[1/?] injecting session-lost\n[2/?] injecting hsms-away\n',
   );
   expect(stdout).toContain("Keyspan's daemon stopped");
   const report = JSON.parse(readFileSync(json, 'utf8')) as DrillReport;

@@ -38,6 +38,10 @@ export const AWS_CALLS: readonly Kind[] = [
 const isOneOf = (kinds: readonly Kind[], name: string): boolean =>
   kinds.some((kind) => kind.test(name));
 
+/** Whether a call uses a key for cryptography, which is what a program mostly does in production. */
+export const usesCryptography = (name: string): boolean =>
+  isOneOf([PKCS11_OPERATIONS, PKCS11_KEY_USES, ofKms(isCryptographic)], name);
+
 /** Whether any failure can be injected at one such call. */
 export const canFail = (name: string): boolean =>
   name === ATTRIBUTE_READ || isOneOf([...AWS_CALLS, ...PKCS11_WORK], name);

@@ -24,6 +24,8 @@ export interface Site {
   readonly key?: Subject | undefined;
   /** absent if it cannot be found out */
   readonly process?: Subject | undefined;
+  /** at the creation or the first use of a KMS key: that key's name at other sites */
+  knownAs?: string | undefined;
 }
 
 export interface CountedSite extends Site {

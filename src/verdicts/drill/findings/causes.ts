@@ -6,7 +6,7 @@ import { formatNames } from '../places/coverage-text.js';
 import { formatPlace } from '../row-text.js';
 import type { DrillRow } from '../rows.js';
 import { formatCommonCause, type Rows } from './common-cause.js';
-import { formatDetails } from './row-finding.js';
+import { formatDetails, type Layout } from './row-finding.js';
 
 /** All other causes are more particular, and come before these. */
 const ORDER: readonly (CommonCause | undefined)[] = [
@@ -35,21 +35,24 @@ function identifyCause(row: DrillRow): string {
 const rank = ([first]: Rows): number =>
   showsNothing(first) ? ORDER.length : ORDER.indexOf(getCommonCause(first));
 
-export function formatCauses(rows: readonly DrillRow[]): string[] {
+export function formatCauses(rows: readonly DrillRow[], layout: Layout = 'full'): string[] {
   const groups = [...Map.groupBy(rows, identifyCause).values()] as [DrillRow, ...DrillRow[]][];
-  return groups.toSorted((a, b) => rank(a) - rank(b)).map(formatGroup);
+  return groups.toSorted((a, b) => rank(a) - rank(b)).map((group) => formatGroup(group, layout));
 }
 
-function formatGroup(rows: Rows): string {
+function formatGroup(rows: Rows, layout: Layout): string {
   const [first, ...others] = rows;
   const cause = getCommonCause(first);
   const differs = ({ failure, advice }: DrillRow): boolean =>
     failure !== first.failure || advice !== first.advice;
-  if (cause && others.some(differs)) return formatCommonCause(cause, rows);
+  if (cause && others.some(differs)) return formatCommonCause(cause, rows, layout);
   const byFailure = Map.groupBy(others, ({ description }) => description);
   const same = [...byFailure].map(([description, alike]) => {
-    const when = description === first.description ? '' : ` when ${description},`;
-    return printable(`  The same happens${when} at ${formatNames(alike.map(formatPlace))}.`);
+    const when = description === first.description ? '' : `when ${description}, `;
+    return `${when}at ${formatNames(alike.map(formatPlace))}`;
   });
-  return [formatDetails(first), ...same].join('\n');
+  const details = formatDetails(first, layout);
+  return same.length > 0
+    ? `${details}\n  The same happens ${printable(same.join('; '))}.`
+    : details;
 }

@@ -8,7 +8,7 @@ import { listLastLines } from '../../runner/output-log.js';
 import { suggestBaseline } from '../advice.js';
 import { FAILURES } from '../failures.js';
 import { formatLaterCalls } from './later-calls.js';
-import { formatCall, formatResult } from '../row-text.js';
+import { formatCall, formatPlace, formatResult, listDetails } from '../row-text.js';
 import { hasFailed } from '../outcome.js';
 import { nameCall } from '../call-names.js';
 import type { DrillRow } from '../rows.js';
@@ -17,12 +17,11 @@ import { adviseOperator, describeSymptom } from './symptoms.js';
 import { describeUnreadPages, hasIgnoredList } from '../judge/unread-pages.js';
 import { hasNotRecovered } from '../verdict.js';
 
+/** A brief explanation has one line for what the drill saw, and one for the fix. */
+export type Layout = 'full' | 'brief';
+
 type Explanation = Omit<FindingText, 'severity' | 'id'>;
 
-const OTHER_CAUSES =
-  'Later calls succeeded, so the program may already do this. If it does, look for the cause in ' +
-  "the command's output, and check that the command can run twice.";
-const OTHER_TEST = 'If the command runs several tests, the later calls may belong to the next one.';
 const MORE_TIME =
   'If the server does recover, but later, raise --recover-within. ' +
   `By default, the drill waits ${LIMITS.drill_recovery_s} s.`;
@@ -33,31 +32,37 @@ const UNTESTED = 'The drill has not shown whether the program survives this fail
 
 export const nameSeverity = (row: DrillRow): string => (hasFailed(row) ? 'Failed' : 'Warning');
 
-export function formatDetails(row: DrillRow): string {
-  const { title, seen, why, fix } = explainRow(row);
+export function formatDetails(row: DrillRow, layout: Layout = 'full'): string {
+  const isFull = layout === 'full';
+  const { title, seen, why, fix } = explainRow(row, layout);
+  const account = [
+    ...describePlaces(row),
+    ...seen,
+    ...(row.warning ? [row.warning] : []),
+    ...(listDetails(row).length > 0 ? [`Result: ${formatResult(row)}.`] : []),
+  ];
+  const output = [
+    ...(row.probes ? formatLastProbe(row.probes) : []),
+    ...(row.run ? formatOutput(row.run) : []),
+  ];
   const lines = formatFinding({
     severity: nameSeverity(row),
     id: row.failure,
     title,
-    seen: [
-      ...describePlaces(row),
-      ...seen,
-      `Result: ${formatResult(row)}.`,
-      ...(row.probes ? formatLastProbe(row.probes) : []),
-      ...(row.run ? formatOutput(row.run) : []),
-    ],
-    why,
-    fix,
+    seen: isFull ? [...account, ...output] : [[...account, ...quoteOutput(row)].join(' ')],
+    why: isFull ? why : [],
+    fix: isFull ? fix : [fix.join(' ')],
   });
   if (row.run) lines.push(formatRepeat(row));
   return lines.join('\n');
 }
 
 function describePlaces(row: DrillRow): string[] {
-  const { place, places, injected } = row;
-  if (places) return [`The places are ${places.join('; ')}.`];
+  const { places, shownPlaces = places, injected } = row;
+  if (places) return [`The places are ${shownPlaces?.join('; ')}.`];
+  const place = formatPlace(row);
   return [
-    ...([undefined, formatCall(row)].includes(place) ? [] : [`The place is ${place}.`]),
+    ...(['-', formatCall(row)].includes(place) ? [] : [`The place is ${place}.`]),
     ...(injected?.test === undefined ? [] : [line`The test is ${injected.test}.`]),
   ];
 }
@@ -66,7 +71,7 @@ function describePlaces(row: DrillRow): string[] {
 export const formatRepeat = ({ repeat }: DrillRow): string =>
   `  To repeat: ${printableLines(repeat)}`;
 
-function explainRow(row: DrillRow): Explanation {
+function explainRow(row: DrillRow, layout: Layout): Explanation {
   const { injected, description, reason } = row;
   if (!injected || row.result === 'not reached') return explainMiss(row);
   if (row.unreadPages) return explainShortPages(row, injected, row.unreadPages);
@@ -75,17 +80,17 @@ function explainRow(row: DrillRow): Explanation {
     const title = `The command fails when ${description} at several places in one run`;
     return { title, seen: [], why: [SEVERAL_PLACES], fix: reasons };
   }
-  const seen = explainInjection(row, injected);
+  const seen = explainInjection(row, injected, layout);
   if (row.result === 'inconclusive') {
     const title = `The drill cannot tell whether the program recovers when ${description}`;
     return { title, seen, why: [UNTESTED], fix: reasons };
   }
   if (row.symptom === 'fails after recovering') {
-    const title = 'The command fails, although the program has recovered from the failure';
+    const title = 'The command fails, although the call succeeded as often as usual';
     return {
       title,
       seen,
-      why: ['A row passes only if the command exits with 0.'],
+      why: ['A run passes only if the command exits with 0.'],
       fix: [row.advice],
     };
   }
@@ -97,7 +102,7 @@ function explainRow(row: DrillRow): Explanation {
       row.advice,
       ...(row.violation ? [] : suggestOtherCauses(row)),
       ...suggestBaseline(row),
-      ...(row.violation ? [] : adviseOperator(row)),
+      ...(row.violation || layout === 'brief' ? [] : adviseOperator([row])),
     ],
   };
 }
@@ -119,12 +124,9 @@ function explainShortPages(row: DrillRow, fired: FiredFailure, unread: UnreadPag
   };
 }
 
-export function suggestOtherCauses({ recovery, run, probes, possibleRetry }: DrillRow): string[] {
+export function suggestOtherCauses({ recovery, run, probes }: DrillRow): string[] {
   if (probes) return hasNotRecovered(recovery) ? [MORE_TIME] : [];
-  if (run?.code === 0 && recovery?.recovered) return [SERVER_SCRIPT];
-  if (!possibleRetry || !recovery?.recovered || recovery.restarted) return [];
-  // the calls do not show whether a later success was a retry or the next piece of work
-  return possibleRetry === 'in its test' ? [OTHER_CAUSES] : [OTHER_CAUSES, OTHER_TEST];
+  return run?.code === 0 && recovery?.recovered ? [SERVER_SCRIPT] : [];
 }
 
 function explainMiss({ run, required, failure, probes }: DrillRow): Explanation {
@@ -154,13 +156,12 @@ export function describeOutcome({ call, error }: FiredFailure): string {
   return error ? `${verb} ${error}` : 'succeeded';
 }
 
-function explainInjection(row: DrillRow, fired: FiredFailure): string[] {
+function explainInjection(row: DrillRow, fired: FiredFailure, layout: Layout): string[] {
   const { program } = fired;
   const place = program === undefined ? '' : ` in ${program}`;
   return [
     `${formatCall(row)} ${describeOutcome(fired)}${place}.`,
-    ...formatLaterCalls(row),
-    ...(row.unfinished && row.warning ? [row.warning] : []),
+    ...(layout === 'full' ? formatLaterCalls(row) : []),
     ...explainRecovery(row),
   ];
 }
@@ -196,4 +197,15 @@ export function formatOutput({
 export function formatLastProbe({ lastFailure }: NonNullable<DrillRow['probes']>): string[] {
   if (lastFailure === undefined) return [];
   return ['The last probe that failed:', ...indent(listLastLines(lastFailure).map(printable))];
+}
+
+/** Quotes the first line that names the error, or else the last. `--all` shows more. */
+export function quoteOutput({ run, injected }: DrillRow): string[] {
+  if (!run || run.output.trim() === '') return [];
+  const error = injected?.error;
+  const mention = error && run.excerpt?.split('\n').find((text) => text.includes(error));
+  const quote = mention
+    ? `The command printed "${mention.trim()}".`
+    : `The command's last line is "${listLastLines(run.output).at(-1)?.trim()}".`;
+  return [run.outputFile ? `${quote} The whole output is in ${run.outputFile}` : quote];
 }

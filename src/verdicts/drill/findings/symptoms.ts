@@ -87,17 +87,13 @@ export const nameSymptom = (row: DrillRow): string =>
 export const describeSymptom = (row: DrillRow): string =>
   `${nameSymptom(row)} when ${row.description}`;
 
-export const WITHOUT_CODE = "If you cannot change the program's code:";
+const WITHOUT_CODE = "If you cannot change the program's code:";
 
 /** Advises someone who runs the program, but did not write it. */
-export function listWorkarounds(all: readonly DrillRow[]): string[] {
+export function adviseOperator(all: readonly DrillRow[]): string[] {
   // more attempts would only get the other error more often
   const rows = all.filter(({ commonCause }) => commonCause !== 'other error');
   const firstSteps = rows.flatMap(({ failure }) => FIRST_STEPS[failure] ?? []);
-  return [...new Set([...firstSteps, ...rows.map((row) => findSymptom(row).workaround)])];
-}
-
-export function adviseOperator(row: DrillRow): string[] {
-  const steps = listWorkarounds([row]).map((step) => `- ${step}`);
-  return steps.length > 0 ? [WITHOUT_CODE, ...steps] : [];
+  const steps = new Set([...firstSteps, ...rows.map((row) => findSymptom(row).workaround)]);
+  return steps.size > 0 ? [[WITHOUT_CODE, ...steps].join(' ')] : [];
 }

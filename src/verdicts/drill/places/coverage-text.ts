@@ -1,4 +1,4 @@
-// The two lines in which a drill says what it has tried, and what it has not.
+// The line in which a drill says what it has not tried.
 import { printable } from '../../../core/text/printable-text.js';
 import { count } from '../../analysis/record-text.js';
 import { nameCall } from '../call-names.js';
@@ -8,9 +8,8 @@ import type { UntriedPlace, UntriedReason } from './coverage.js';
 /** how many calls or places are named for each reason. The JSON report has all */
 const NAMES_SHOWN = 3;
 
-const DEFINITION = 'a failure, a call, its key and its process';
 const PARTIAL = 'The result is partial. To try more, raise --max-runs.';
-const KEY_LIFE = "changes that others make to a key's life, such as a moved alias";
+const OTHER_CODE = 'code that the normal run does not reach';
 const KMS_CREATIONS = /^kms:(?:Create(?:Key|Alias|Grant)|ReplicateKey)$/;
 
 const formatCall = ({ call, java }: UntriedPlace): string =>
@@ -44,10 +43,12 @@ function describeSetUp(places: UntriedPlace[]): string {
   return `${spared}, which --include-set-up adds`;
 }
 
-const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => string>> = {
+/** The places that were not reached or are inconclusive have rows that say so. */
+const DESCRIPTIONS: Partial<Record<UntriedReason, (places: UntriedPlace[]) => string>> = {
+  'after-failure': ({ length }) =>
+    `${count(length, 'place')} of the failures that have already failed the drill, ` +
+    'which --exhaustive adds',
   'no-run': listPlaces,
-  'not-reached': (places) => `${listPlaces(places)} (not reached)`,
-  inconclusive: (places) => `${listPlaces(places)} (inconclusive)`,
   unseen: (places) => `further keys and processes of ${listCalls(places)}`,
   'start-up': (places) => `${listCalls(places)} while the server starts`,
   'own-fault': (places) => `${listCalls(places)} where the command injects its own faults`,
@@ -55,11 +56,6 @@ const DESCRIPTIONS: Readonly<Record<UntriedReason, (places: UntriedPlace[]) => s
   'set-up': describeSetUp,
   'no-failure': (places) => `${listCalls(places)}, which no failure can hit`,
 };
-
-export function formatTried({ places: { tried, total }, partial }: DrillReport): string {
-  const sentence = `Tried ${tried} of ${count(total, 'place')} (${DEFINITION}).`;
-  return partial ? `${sentence} ${PARTIAL}` : sentence;
-}
 
 export function formatUntried(report: DrillReport): string {
   const { places, untried, leftOut = [], varyingWork = [], selection } = report;
@@ -79,7 +75,7 @@ export function formatUntried(report: DrillReport): string {
     ...describeAny(varying, (calls) => `a loss of ${calls}, whose count varies from run to run`),
     ...describeAny(selection?.ignored ?? [], (programs) => `${programs}, which --program left out`),
     ...describeAny(leftOut, (failures) => `${failures}, which --severe adds`),
-    KEY_LIFE,
+    OTHER_CODE,
   ];
-  return `Not tried: ${parts.join('; ')}.`;
+  return `Not tried: ${parts.join('; ')}.${report.partial ? ` ${PARTIAL}` : ''}`;
 }

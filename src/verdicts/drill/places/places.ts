@@ -1,14 +1,15 @@
 // The places of one failure, and the runs that try them (docs/reference/verdicts.md). Pure.
+import { usesCryptography } from '../../../protocol/keyspan/drill/call-kinds.js';
 import type { FailureName, PlannedFailure, Target } from '../../../protocol/keyspan/drill/drill.js';
 import {
   isSameKey,
   isSameProcess,
   type Site,
 } from '../../../protocol/keyspan/drill/drill-sites.js';
-import { chooseDuration, chooseNth, FAILURES, type Normal } from '../failures.js';
+import { chooseDuration, chooseNth, FAILURES, isWantedCall, type Normal } from '../failures.js';
 import type { DrillPlan } from '../plan.js';
 import { GroupedSites, type SiteGroup } from './grouping.js';
-import { SiteNames } from './site-names.js';
+import { NAMINGS, SiteNames } from './site-names.js';
 import { countStartUpCalls, listSites, type KnownSite } from './sites.js';
 
 /** These hit the first use of something, even while a server starts. */
@@ -46,10 +47,16 @@ export class Places {
     return this.#grouped.groups;
   }
 
+  /** The sites that `--place` and `--call` leave. */
+  select({ places, calls }: DrillPlan): KnownSite[] {
+    const named = places?.flatMap((name) => this.findByName(name));
+    return [...new Set(named ?? this.sites)].filter(({ call }) => isWantedCall(call, calls));
+  }
+
   /** Finds the sites that `--place` names, also among the many of one kind. */
   findByName(name: string): KnownSite[] {
     const hasName = (site: KnownSite): boolean =>
-      this.names.format(site, 'by name') === name || this.names.format(site, 'by number') === name;
+      NAMINGS.some((naming) => this.names.format(site, naming) === name);
     return this.#all.filter((site) => !site.isUnseen && hasName(site));
   }
 
@@ -64,10 +71,13 @@ export class Places {
   /**
    * Orders sites by their names, because threads may use them in any order. Each call comes once
    * before any comes twice, so that a drill which ends early has tried as many calls as it could.
+   * Cryptographic calls come first.
    */
   sort(sites: readonly KnownSite[]): KnownSite[] {
     const name = (site: KnownSite): string => this.names.format(site, 'by name');
-    const calls = FAILURES[this.failure].listCalls(this.#normal);
+    const calls = FAILURES[this.failure]
+      .listCalls(this.#normal)
+      .toSorted((a, b) => Number(usesCryptography(b)) - Number(usesCryptography(a)));
     const ranked = [...Map.groupBy(sites, ({ call }) => call).values()].flatMap((ofCall) =>
       ofCall
         .toSorted((a, b) => name(a).localeCompare(name(b), 'en', { numeric: true }))

@@ -14,10 +14,14 @@ export interface FailurePlaces<Failure, Place> {
   readonly places: readonly Place[];
   /** whether one run may have many of them */
   readonly isShared: boolean;
+  /** those that share the first run, because a run that fails may end before it gets to them */
+  readonly first?: readonly Place[];
 }
 
 interface Line<Failure, Place> {
   readonly batches: Batch<Failure, Place>[];
+  /** the places that have a row */
+  readonly judged: Set<Place>;
   runs: number;
   hasFailedRow: boolean;
 }
@@ -28,6 +32,14 @@ function divide<T>(items: readonly T[], size: number): T[][] {
 }
 
 const halve = <T>(items: readonly T[]): T[][] => divide(items, Math.ceil(items.length / 2));
+
+function pack<Place>({ places, isShared, first = [] }: FailurePlaces<unknown, Place>): Place[][] {
+  if (!isShared) return divide(places, 1);
+  const others = [...new Set(places).difference(new Set(first))];
+  // it takes two failures in one run to show a recovery that works only once
+  if (first.length === 1 && others.length === 1) return [[...first], [...places]];
+  return [first, others].flatMap((part) => divide(part, LIMITS.drill_run_places_max));
+}
 
 /**
  * Every failure gets a run before any gets two. A run that has not passed is then narrowed down to
@@ -41,10 +53,10 @@ export class RunQueue<Failure, Place> {
   readonly #lines = new Map<Failure, Line<Failure, Place>>();
 
   constructor(all: readonly FailurePlaces<Failure, Place>[]) {
-    for (const { failure, places, isShared } of all) {
-      const parts = divide(places, isShared ? LIMITS.drill_run_places_max : 1);
-      const batches = parts.map((part) => ({ failure, places: part }));
-      this.#lines.set(failure, { batches, runs: 0, hasFailedRow: false });
+    for (const ofFailure of all) {
+      const { failure } = ofFailure;
+      const batches = pack(ofFailure).map((places) => ({ failure, places }));
+      this.#lines.set(failure, { batches, judged: new Set(), runs: 0, hasFailedRow: false });
     }
   }
 
@@ -56,8 +68,18 @@ export class RunQueue<Failure, Place> {
   take(): Batch<Failure, Place> | undefined {
     const waiting = [...this.#lines.values()].filter(({ batches }) => batches.length > 0);
     const [line] = waiting.sort((a, b) => rank(a) - rank(b));
-    if (line) line.runs += 1;
-    return line?.batches.shift();
+    const batch = line?.batches.shift();
+    if (!line || !batch) return undefined;
+    const open = batch.places.filter((place) => !line.judged.has(place));
+    if (open.length === 0) return this.take();
+    line.runs += 1;
+    // a place that has failed would only end the run early
+    return line.hasFailedRow ? { ...batch, places: open } : batch;
+  }
+
+  /** Gives up the remaining runs of a failure. */
+  drop(failure: Failure): void {
+    this.#lines.delete(failure);
   }
 
   /**
@@ -68,6 +90,7 @@ export class RunQueue<Failure, Place> {
     const line = this.#lines.get(batch.failure);
     if (!line) return;
     line.hasFailedRow ||= hasFailed;
+    for (const place of batch.places.length === 1 ? batch.places : hit) line.judged.add(place);
     if (batch.places.length === 1) return;
     const left = batch.places.filter((place) => !hit.includes(place));
     // places that a shared run cannot find get runs of their own, so that the drill ends

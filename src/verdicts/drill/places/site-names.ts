@@ -4,11 +4,16 @@ import type { DrillObservation } from '../../../protocol/keyspan/drill/drill.js'
 import type { Site } from '../../../protocol/keyspan/drill/drill-sites.js';
 import { nameOwnCall } from '../call-names.js';
 
-/** A key whose alias or label differs from run to run is known by its number. */
-export type KeyNaming = 'by name' | 'by number';
+/**
+ * A key whose alias or label differs from run to run is known by its number. For people, the
+ * creation and the first use of a key have the name that its other calls give it.
+ */
+export const NAMINGS = ['by name', 'by number', 'for people'] as const;
+export type KeyNaming = (typeof NAMINGS)[number];
 
-function nameKey({ key }: Site, naming: KeyNaming): string | undefined {
-  const name = naming === 'by name' ? key?.name : undefined;
+function nameKey({ key, knownAs }: Site, naming: KeyNaming): string | undefined {
+  if (naming === 'for people' && knownAs !== undefined) return knownAs;
+  const name = naming === 'by number' ? undefined : key?.name;
   return key && printable(name ?? `key ${key.order}`);
 }
 
@@ -38,6 +43,7 @@ export class SiteNames {
     this.#numbers = {
       'by name': numberProcesses(sites, 'by name'),
       'by number': numberProcesses(sites, 'by number'),
+      'for people': numberProcesses(sites, 'for people'),
     };
   }
 

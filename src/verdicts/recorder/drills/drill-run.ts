@@ -75,6 +75,7 @@ interface FailedCall {
   readonly call: ApplicationCall;
   readonly caller: Caller;
   readonly atMs: number;
+  readonly phase: Phase | undefined;
   readonly recovery: RecoveryLog;
   repeatedIn?: DrillObservation['repeatedIn'];
   fired: FiredFailure;
@@ -362,7 +363,8 @@ export class DrillRun implements Drill, Disposable {
     const losesLogin = this.#failure?.name === 'login-lost';
     const recovery = new RecoveryLog(call, { calls: this.#counts, losesLogin });
     this.#changes.older.noteFailure(call);
-    this.#failed = { call, caller, fired, atMs: Date.now(), recovery, hasExited: false };
+    const phase = this.#setUp.findPhase(call, caller);
+    this.#failed = { call, caller, phase, fired, atMs: Date.now(), recovery, hasExited: false };
   }
 
   #noteHitTests(call: ApplicationCall): void {
@@ -385,7 +387,9 @@ export class DrillRun implements Drill, Disposable {
     if (!failed?.recovery.worksIn || failed.repeatedIn || !this.#tests.hasSeenAny) return;
     const { test } = failed.fired;
     const isSameTest = test !== undefined && test === this.#findTest(call);
-    failed.repeatedIn = isSameTest ? 'same test' : 'other or unknown test';
+    // a tear-down may log in by itself, as the next test does
+    const isSamePhase = failed.phase === this.#setUp.findPhase(call, findCaller(call));
+    failed.repeatedIn = isSameTest && isSamePhase ? 'same test' : 'other or unknown test';
   }
 
   /** @returns undefined before the failure */

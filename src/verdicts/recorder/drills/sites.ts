@@ -189,7 +189,8 @@ export class Sites {
 
   /** Threads may use their keys in any order, but a program usually creates them in a fixed one. */
   noteCreatedKey(call: ApplicationCall, id: string): void {
-    const { key, process = this.#skipped.get(call) } = this.#sites.get(call) ?? {};
+    const site = this.#sites.get(call);
+    const { key, process = this.#skipped.get(call) } = site ?? {};
     if (!key && !this.#skipped.has(call)) return;
     const skipped = (this.#skippedKeys.get(process?.id) ?? 0) + (key ? 0 : 1);
     this.#skippedKeys.set(process?.id, skipped);
@@ -197,6 +198,7 @@ export class Sites {
     const order = skipped + (key?.order ?? this.#counts.countKeys(call.name, process));
     const name = `created key ${order}`;
     this.#createdKeys.set(id, { identity: `${name} ${process?.id}`, name });
+    if (site) site.knownAs = name;
   }
 
   noteKeyStoreUse(call: ApplicationCall): void {
@@ -216,7 +218,9 @@ export class Sites {
     const nth = this.#sites.get(call)?.last ?? 0;
     const numbers = { count: 1, first: nth, last: nth, firstInProcess: 1 };
     const key = { id: toSubjectId(name), name, order };
-    const site = { call: call.name, key, process, ...numbers };
+    const knownAs =
+      kind === 'key' ? this.#createdKeys.get(id.replace(/.*\//, ''))?.name : undefined;
+    const site = { call: call.name, key, knownAs, process, ...numbers };
     this.#firstUses.set(id, site);
     return site;
   }

@@ -28,6 +28,11 @@ const toReport = (rows: DrillRow[]) =>
     normal: { ms: 100 },
     places: { tried: rows.length, total: rows.length, grouped: [] },
     untried: [],
+    tallies: new Map(
+      Map.groupBy(rows, ({ failure }) => failure)
+        .entries()
+        .map(([failure, { length }]) => [failure, { passed: 0, total: length }]),
+    ),
     gaps: [],
     denials: [],
   }) as never;
@@ -35,7 +40,7 @@ const toReport = (rows: DrillRow[]) =>
 const listHeadings = (rows: DrillRow[]): string[] =>
   formatCauses(rows).map((block) => block.slice(0, block.indexOf(':')));
 
-test('a PKCS #11 program without retries gets at most 60 lines', async () => {
+test('a PKCS #11 program without retries gets at most 40 lines', async () => {
   const failures: [FailureName, string, string[]][] = [
     ['hsm-dies', 'CKR_DEVICE_REMOVED', CALLS.slice(1)],
     ['hsm-hangs', 'CKR_DEVICE_ERROR', CALLS.slice(1)],
@@ -49,10 +54,27 @@ test('a PKCS #11 program without retries gets at most 60 lines', async () => {
     calls.map((call) => stopAt(failure, call, error)),
   );
   const text = formatReport(toReport(rows));
-  expect(text.split('\n').length).toBeLessThanOrEqual(60);
+  expect(text.split('\n').length).toBeLessThanOrEqual(40);
   await expect(`${text}\n`).toMatchFileSnapshot('../../snapshots/drill-no-retries.txt');
   // a reader of JUnit sees each test case alone
   expect(formatJunit(toReport(rows)).match(/To repeat/g)).toHaveLength(rows.length);
+});
+
+test('explanations are shortened to fit on one screen, unless --all is given', () => {
+  const report = toReport([
+    stopAt('kms-throttles', 'kms:Sign', 'ThrottlingException'),
+    stopAt('kms-internal-error', 'kms:Sign', 'KMSInternalException'),
+    stopAt('response-lost', 'kms:CreateGrant', 'no response', { hasSecondGrant: true }),
+    stopAt('not-yet-visible', 'kms:Sign', 'NotFoundException'),
+    stopAt('request-refused', 'kms:Sign', REFUSED, { output: 'no such key' }),
+  ]);
+  const brief = formatReport(report);
+  const full = formatReport(report, { all: true });
+  expect(brief.split('\n').length).toBeLessThanOrEqual(40);
+  expect([brief, full].map((text) => text.match(/^ {2}(?:Fix|To repeat):/gm)?.length)).toEqual([
+    8, 8,
+  ]);
+  expect([brief, full].map((text) => text.includes('some frame'))).toEqual([false, true]);
 });
 
 test('a particular cause comes before a common one', () => {

@@ -28,7 +28,7 @@ test.for([
     'The server exits when',
     { probes: { ending: 'server exited', sent: 1, failed: 1 } },
   ],
-  ['fails after recovering', 'although the program has recovered', { aftermath }],
+  ['fails after recovering', 'although the call succeeded as often', { aftermath }],
   [undefined, 'The command fails when', { completed: {} }],
 ] as const)('the symptom %s has the title "%s", and is not saved', ([symptom, title, changes]) => {
   const run = { ...normal, code: 1, fired, ...changes };
