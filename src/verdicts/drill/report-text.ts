@@ -5,7 +5,12 @@ import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { formatUntried } from './places/coverage-text.js';
 import { formatCauses } from './findings/causes.js';
-import { formatDetails, formatOutput, type Layout } from './findings/row-finding.js';
+import {
+  explainsItself,
+  formatDetails,
+  formatOutput,
+  type Layout,
+} from './findings/row-finding.js';
 import { formatResult } from './row-text.js';
 import { formatFailureTable, formatRunTable } from './tables.js';
 import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
@@ -82,8 +87,7 @@ export function formatReport(report: DrillReport, plan: Pick<DrillPlan, 'all'> =
     return [stopped, ...output, ...remarks, ...explainFailure(report)].join('\n');
   }
   const explained = rows.filter(needsDetails);
-  // the others have their warnings in their details
-  const warned = rows.filter((row) => row.warning && !row.unfinished && !needsDetails(row));
+  const warned = rows.filter((row) => row.warning && !explainsItself(row));
   const warnings = new Set(warned.map(({ warning }) => `Warning: ${warning}`));
   const end = [
     explainNoPass(report),

@@ -14,7 +14,7 @@ import { allowsStop } from '../../protocol/keyspan/drill/drill-errors.js';
 import { nameCall } from './call-names.js';
 import { isForServer, type DrillPlan } from './plan.js';
 import { advise, knowsWhoWentOn, suggestBaseline, type Diagnosis } from './advice.js';
-import { countSuccesses, type Shortfall } from './comparison.js';
+import type { Shortfall } from './comparison.js';
 import { FAILURES } from './failures.js';
 import { findFailedAttempt, warnOfFailedAttempts } from './judge/attempts.js';
 import { findDamage } from './judge/damage.js';
@@ -26,13 +26,7 @@ import type { ObservedRun } from './observed-run.js';
 import type { CoverageReport, RowPlace } from './places/coverage.js';
 import type { Probes } from './probes/probing.js';
 import type { RepeatedTests } from './subsets/repeated-tests.js';
-import {
-  claimsSuccess,
-  findRecovery,
-  findVerdict,
-  hasNotRecovered,
-  type Verdict,
-} from './verdict.js';
+import { claimsSuccess, findRecovery, findVerdict, type Verdict } from './verdict.js';
 
 export interface RunSummary extends Pick<ObservedRun, 'code' | 'ms' | 'output'> {
   /** the signal that killed the command */
@@ -178,19 +172,6 @@ function findShownError(
   };
 }
 
-/** Says why a program that went on after a lost response has still not recovered. */
-function explainEarlyStop(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
-  const { fired, completed, hasContinued, probes, hasStruckJce: isJava } = runs.run;
-  if (name !== 'response-lost' || !fired || !hasContinued || probes) return undefined;
-  if (!hasNotRecovered(verdict.recovery) || verdict.recovery?.shortfall) return undefined;
-  const done = countSuccesses(completed, fired.call);
-  const needed = countSuccesses(runs.normal.completed, fired.call);
-  return (
-    `Only ${done} of the normal run's ${needed} calls of ${nameCall(fired.call, { isJava })} ` +
-    'succeeded.'
-  );
-}
-
 function joinWarnings(name: FailureName, verdict: Verdict, runs: Runs): string | undefined {
   const hasPassed = verdict.result === 'passed';
   const ofAttempts = hasPassed ? warnOfFailedAttempts(runs.run, runs.normals) : undefined;
@@ -227,7 +208,6 @@ export function judgeRun(failure: PlannedFailure, runs: Runs): DrillRow {
   return {
     ...describeFailure(name, ''),
     ...verdict,
-    reason: verdict.reason ?? explainEarlyStop(name, verdict, runs),
     ...advise(name, verdict, runs),
     injected: fired && { ...fired, of: normal.calls[fired.call] ?? 0 },
     phases: listPhases(runs),

@@ -39,6 +39,7 @@ const listFailures = (rows: readonly DrillRow[]): string =>
 export function formatCommonCause(cause: CommonCause, rows: Rows, layout: Layout): string {
   const isFull = layout === 'full';
   const example = rows.find(({ injected }) => injected?.error !== undefined) ?? rows[0];
+  const result = `Result: ${formatResult(example)}.`;
   const byAdvice = Map.groupBy(rows, ({ advice }) => advice);
   const hints = new Set([...rows.flatMap(suggestOtherCauses), ...rows.flatMap(suggestBaseline)]);
   const lines = formatFinding({
@@ -46,12 +47,10 @@ export function formatCommonCause(cause: CommonCause, rows: Rows, layout: Layout
     id: listFailures(rows),
     title: CAUSES[cause].title,
     seen: [
-      `${rows.length} runs have this cause. ${describeExample(example)}`,
-      ...(isFull && needsLaterCalls(cause, example) ? formatLaterCalls(example) : []),
+      `${rows.length} runs have this cause. ${describeExample(example)} ${result}`,
+      ...(isFull && needsLaterCalls(cause, example) ? [formatLaterCalls(example)] : []),
       ...(example.reason ? [example.reason] : []),
-      ...new Set(
-        rows.flatMap((row) => (row === example || !row.unfinished ? (row.warning ?? []) : [])),
-      ),
+      ...(example.unfinished && example.warning ? [example.warning] : []),
       ...(isFull && example.probes ? formatLastProbe(example.probes) : []),
       ...quoteOutput(example),
     ],
@@ -69,7 +68,7 @@ function describeExample(row: DrillRow): string {
   const { injected, description } = row;
   const outcome = injected ? describeOutcome(injected) : 'failed';
   const test = injected?.test === undefined ? '' : ` The test is ${injected.test}.`;
-  return `When ${description}, for example, ${formatPlace(row)} ${outcome}.${test} Result: ${formatResult(row)}.`;
+  return `When ${description}, for example, ${formatPlace(row)} ${outcome}.${test}`;
 }
 
 /** The injected error says it all, unless there was none, or the program kept trying in vain. */

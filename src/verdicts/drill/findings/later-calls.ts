@@ -1,37 +1,24 @@
 // Says which calls a program made after the injected failure.
 import type { LaterCalls } from '../../../protocol/keyspan/drill/drill.js';
-import { table } from '../../../terminal/output.js';
-import { indent } from '../../finding-text.js';
 import { nameForJava } from '../../runner/java-names.js';
 import { formatCall } from '../row-text.js';
 import { nameCall } from '../call-names.js';
 import type { DrillRow } from '../rows.js';
 
-const ROWS_SHOWN_MAX = 8;
-
-export function formatLaterCalls(row: DrillRow): string[] {
-  const later = row.java ? translateForJava(row.later) : row.later;
-  const [first] = later;
-  if (!first) return ['The application then made no further call from this process.'];
-  if (later.length === 1) return [`The application then ${describeCalls(first, row)}.`];
-
-  const shown = selectCalls(later);
-  const lines = table(['call', 'times', 'result'], shown.map(toCells)).split('\n');
-  const hidden = later.length - shown.length;
-  if (hidden > 0) lines.push(`… and ${hidden} more, which --report lists`);
-  return ['The application then made these calls:', ...indent(lines)];
-}
+const CALLS_SHOWN_MAX = 4;
 
 /** Prefers the calls that failed, and keeps the order. */
-function selectCalls(later: readonly LaterCalls[]): LaterCalls[] {
-  const failed = later.filter(({ error }) => error !== undefined);
-  const succeeded = later.filter(({ error }) => error === undefined);
-  const chosen = new Set([...failed, ...succeeded].slice(0, ROWS_SHOWN_MAX));
-  return later.filter((calls) => chosen.has(calls));
-}
-
-function toCells({ call, count, error = 'succeeded', sameSession }: LaterCalls): string[] {
-  return [nameCall(call), String(count), sameSession ? `${error}, with the same session` : error];
+export function formatLaterCalls(row: DrillRow): string {
+  const later = row.java ? translateForJava(row.later) : row.later;
+  if (later.length === 0) return 'The application then made no further call from this process.';
+  const failedFirst = later.toSorted((a, b) => Number(!a.error) - Number(!b.error));
+  const chosen = new Set(failedFirst.slice(0, CALLS_SHOWN_MAX));
+  const shown = later
+    .filter((calls) => chosen.has(calls))
+    .map((calls) => describeCalls(calls, row));
+  const hidden = later.length - shown.length;
+  const more = hidden > 0 ? ` --report lists ${hidden} more.` : '';
+  return `The application then ${shown.join(', ')}.${more}`;
 }
 
 function describeCalls({ call, error, sameSession, count }: LaterCalls, row: DrillRow): string {

@@ -32,13 +32,17 @@ const UNTESTED = 'The drill has not shown whether the program survives this fail
 
 export const nameSeverity = (row: DrillRow): string => (hasFailed(row) ? 'Failed' : 'Warning');
 
+/** Whether a row's warning is why it needs attention, and not a remark of its own. */
+export const explainsItself = ({ unfinished, places, result }: DrillRow): boolean =>
+  unfinished === true || (places !== undefined && result === 'inconclusive');
+
 export function formatDetails(row: DrillRow, layout: Layout = 'full'): string {
   const isFull = layout === 'full';
   const { title, seen, why, fix } = explainRow(row, layout);
   const account = [
     ...describePlaces(row),
     ...seen,
-    ...(row.warning ? [row.warning] : []),
+    ...(row.warning && explainsItself(row) ? [row.warning] : []),
     ...(listDetails(row).length > 0 ? [`Result: ${formatResult(row)}.`] : []),
   ];
   const output = [
@@ -161,7 +165,7 @@ function explainInjection(row: DrillRow, fired: FiredFailure, layout: Layout): s
   const place = program === undefined ? '' : ` in ${program}`;
   return [
     `${formatCall(row)} ${describeOutcome(fired)}${place}.`,
-    ...(layout === 'full' ? formatLaterCalls(row) : []),
+    ...(layout === 'full' ? [formatLaterCalls(row)] : []),
     ...explainRecovery(row),
   ];
 }

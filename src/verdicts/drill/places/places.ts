@@ -47,17 +47,12 @@ export class Places {
     return this.#grouped.groups;
   }
 
-  /** The sites that `--place` and `--call` leave. */
+  /** The sites that `--place` and `--call` leave. The first may name one among many of a kind. */
   select({ places, calls }: DrillPlan): KnownSite[] {
-    const named = places?.flatMap((name) => this.findByName(name));
-    return [...new Set(named ?? this.sites)].filter(({ call }) => isWantedCall(call, calls));
-  }
-
-  /** Finds the sites that `--place` names, also among the many of one kind. */
-  findByName(name: string): KnownSite[] {
-    const hasName = (site: KnownSite): boolean =>
-      NAMINGS.some((naming) => this.names.format(site, naming) === name);
-    return this.#all.filter((site) => !site.isUnseen && hasName(site));
+    const isNamed = (site: KnownSite): boolean =>
+      !site.isUnseen && NAMINGS.some((naming) => places?.includes(this.names.format(site, naming)));
+    const sites = places ? this.#all.filter(isNamed) : this.sites;
+    return sites.filter(({ call }) => isWantedCall(call, calls));
   }
 
   /** Says why no run can aim at a site, if none can. */
