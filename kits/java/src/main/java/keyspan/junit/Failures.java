@@ -17,7 +17,12 @@ final class Failures {
 
   private Failures() {}
 
-  static boolean isAssumption(Throwable thrown) {
+  /** Pioneer's {@code @RetryingTest} aborts a failed attempt, with the failure as the cause. */
+  static boolean isSkip(Throwable thrown) {
+    return isAssumption(thrown) && (thrown.getCause() == null || isAssumption(thrown.getCause()));
+  }
+
+  private static boolean isAssumption(Throwable thrown) {
     return Stream.<Class<?>>iterate(thrown.getClass(), Objects::nonNull, Class::getSuperclass)
         .anyMatch(type -> ASSUMPTIONS.contains(type.getName()));
   }

@@ -174,7 +174,7 @@ public final class KeyspanExtension
   /** The failure may also be an assumption's, which skips the test. */
   private static void noteFailure(Throwable failure, Keyspan test, ExtensionContext context) {
     test.excuseFaults();
-    if (!Failures.isAssumption(failure)) {
+    if (!Failures.isSkip(failure)) {
       test.noteFailure(Failures.describe(failure));
     }
     excuseGroups(context);

@@ -3,6 +3,7 @@ import static org.junit.jupiter.api.Assumptions.abort;
 import keyspan.junit.Keyspan;
 import keyspan.junit.KeyspanTest;
 import org.junit.jupiter.api.Test;
+import org.opentest4j.TestAbortedException;
 
 /** Surefire repeats these tests (test/kits/failed-attempts.ts). */
 @KeyspanTest({"--hsms", "1"})
@@ -21,7 +22,8 @@ class Retried {
     try {
       Hooks.send(keyspan.aws(), "ListAliases", "{}");
     } catch (AssertionError _) {
-      throw new IllegalStateException("no aliases");
+      // this is how JUnit Pioneer's @RetryingTest ends a failed attempt
+      throw new TestAbortedException("will be retried", new IllegalStateException("no aliases"));
     }
   }
 
