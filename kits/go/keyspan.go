@@ -207,6 +207,24 @@ func (k *Keyspan) Refusals() string {
 	return refusals.Text
 }
 
+// A Request is an AWS or WebSocket request that a test has sent.
+type Request struct {
+	Action            string // such as "kms:Decrypt"
+	Key               string // the key's ARN, or what the request has named if there is no such key
+	EncryptionContext map[string]string
+	Caller            string // the ARN of the sender, unless its credentials were refused
+	Error             string // such as "AccessDeniedException", or empty
+}
+
+// Requests lists the AWS and WebSocket requests of the test and its subtests, oldest first. Beside
+// parallel tests or other packages, it needs NewAccount, and lists only its accounts' requests.
+func (k *Keyspan) Requests() []Request {
+	k.t.Helper()
+	var listed struct{ Requests []Request }
+	k.call("requests", params{}, &listed)
+	return listed.Requests
+}
+
 // An HSM is a member of the cluster. It is back in service when the test has ended.
 type HSM struct {
 	k    *Keyspan

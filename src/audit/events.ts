@@ -144,6 +144,8 @@ export interface ActivationEvent {
 export interface CallWatcher {
   noteArrival?(requestId: string, socket: ClientSocket): void;
   noteRequest(event: ApiCallEvent): void;
+  /** a request of an HSM user, a PKCS #11 application or an XKS client */
+  noteUserRequest?(event: RequestEvent): void;
   noteBreach?(event: BreachEvent): void;
   noteActivation?(event: ActivationEvent): void;
   noteUnserved?(requestId: string, name: string): void;
@@ -270,6 +272,7 @@ export class Events {
     const latencyMs = roundMs(event.latencyMs);
     const fields = { requestId, door, principal, action, resource, code, hsm, latencyMs, entry };
     this.#write('request', event.denial ? { ...fields, denial: event.denial } : fields);
+    for (const watcher of this.#callWatchers) watcher.noteUserRequest?.(event);
   }
 
   hsmStateEvent(event: HsmStateEvent): void {

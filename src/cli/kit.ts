@@ -1,3 +1,4 @@
+import { Option } from 'commander';
 import type { Command } from './command.js';
 import { FLAGS_WITHOUT_RECOVERY } from '../settings/flags.js';
 import { withRouting } from './shared-options.js';
@@ -18,7 +19,11 @@ export function define(program: Command): void {
     );
   const refused = ['ephemeral', ...MACHINE_OPTIONS.split(' ')];
   const flags = FLAGS_WITHOUT_RECOVERY.filter(({ long }) => !refused.includes(long));
-  withStartOptions(withRouting(command), flags).handle(async () => {
+  withStartOptions(withRouting(command), flags);
+  const ofInstallation = command.options.filter(({ mandatory }) => !mandatory);
+  const attempts = new Option('--attempts', "only tell a drill about the tests' attempts");
+  command.addOption(attempts.conflicts(ofInstallation.map((option) => option.attributeName())));
+  command.handle(async () => {
     const { serveKit } = await import('../testing/kit/server.js');
     return await serveKit(command.opts());
   });

@@ -55,6 +55,7 @@ function countLeniencies(events: Events): Leniencies {
 
 function watchTests(events: Events): RunningTests {
   const tests = new RunningTests();
+  events.watchCalls(tests.requests);
   events.watchCalls({
     noteArrival: (requestId, socket) => tests.noteArrival(requestId, socket),
     noteRequest: (event) => {

@@ -92,6 +92,8 @@ export async function openOperatorSocket(
       () => (config.ephemeral ? clusters.own?.users.locks.failedLogins : undefined),
       async () => await (context.faults?.drill && tracing.tracer.settle()),
     ),
+    ...context.tests.plain.handlers(),
+    ...context.tests.requests.handlers(context.store),
     ...tokenHandlers({ clusters: () => clusters.all, events }),
     ...turnHandlers(),
     ...daemonHandlers(context, status),

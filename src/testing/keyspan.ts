@@ -25,6 +25,7 @@ import type {
   SeedResult,
   OperatorResults,
 } from '../protocol/keyspan/operator.js';
+import type { TestRequest } from '../protocol/keyspan/test-actions.js';
 import { buildFault, type FaultSettings } from '../core/faults/fault-settings.js';
 import { sendSeed } from './seed-request.js';
 import { SimulatedClock } from './simulated-clock.js';
@@ -189,6 +190,16 @@ export class Keyspan implements AsyncDisposable {
    */
   async refusals(): Promise<string> {
     return await this.refusalsDuring('this test');
+  }
+
+  /**
+   * Lists the AWS and WebSocket requests since `beginTest`, oldest first. With several workers or
+   * concurrent tests, it lists only the requests of the accounts that the test has from `account`.
+   * @throws KeyspanError KeyspanUsage if the test then has no account
+   * @throws KeyspanError KeyspanRefused if the test has sent too many requests
+   */
+  async requests(): Promise<TestRequest[]> {
+    return await this.#requireTest().listRequests();
   }
 
   /** @internal */

@@ -4,7 +4,7 @@ import type { Home } from '../core/home-paths.js';
 import { line } from '../core/text/printable-text.js';
 import type { OperatorResults } from '../protocol/keyspan/operator.js';
 import type { TracedCall } from '../protocol/keyspan/pkcs11-trace.js';
-import type { UndoStep, Worker } from '../protocol/keyspan/test-actions.js';
+import type { TestRequest, UndoStep, Worker } from '../protocol/keyspan/test-actions.js';
 import { explainFailure, formatFailure, type FailedRequest } from '../terminal/failed-request.js';
 import { callOperator } from '../installation/operator-client.js';
 import { formatCall, formatCaller, formatOutcome } from '../terminal/trace-text.js';
@@ -32,6 +32,8 @@ export interface TestKind {
   readonly isGroup?: boolean | undefined;
   /** whether it runs beside other tests of its worker */
   readonly isConcurrent?: boolean | undefined;
+  /** whether its runner may run other tests beside it, even if none is running now */
+  readonly isParallel?: boolean | undefined;
   /** the hooks that run outside any test, which a runner cannot be asked to repeat */
   readonly isSetUp?: boolean | undefined;
   /** the name of the test's first attempt, if this is a retry with another name */
@@ -85,10 +87,11 @@ export class TestScope {
   /** Waits while a test of another worker has claimed the installation. */
   static async begin(home: Home, test: NamedTest, runner: Runner): Promise<TestScope> {
     const name = test.name.slice(0, LIMITS.test_name_max_chars);
-    const { isGroup = false, isConcurrent, isSetUp, continues } = test;
+    const { isGroup = false, isConcurrent, isParallel, isSetUp, continues } = test;
+    const kind = { isGroup, isConcurrent, isParallel, isSetUp, continues };
     const repeats = test.repeats?.slice(0, LIMITS.test_name_max_chars);
     const { pid, thread, owner = process.pid } = runner;
-    const params = { name, pid, thread, owner, isGroup, isConcurrent, isSetUp, repeats, continues };
+    const params = { name, pid, thread, owner, repeats, ...kind };
     const turn = new Turn(home, runner);
     const { id } = await turn.await<{ id: number }>(() => callOperator(home, 'TestBegin', params));
     return new TestScope(home, runner, id, { ...test, name });
@@ -150,6 +153,10 @@ export class TestScope {
 
   async addAccount(account: string): Promise<void> {
     await callOperator(this.#home, 'TestAccount', { id: this.id, account });
+  }
+
+  async listRequests(): Promise<TestRequest[]> {
+    return [...(await callOperator(this.#home, 'TestRequests', { id: this.id })).requests];
   }
 
   /**

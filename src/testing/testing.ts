@@ -11,6 +11,7 @@ export type { AwsAccess, Keyspan, TestAccount, TestFault } from './keyspan.js';
 export type { SimulatedClock } from './simulated-clock.js';
 export type { InstallationSnapshot } from './installation-snapshot.js';
 export type { TestHsm } from './test-hsm.js';
+export type { TestRequest } from '../protocol/keyspan/test-actions.js';
 export type { TestToken } from './test-token.js';
 export { startKeyspan, type KeyspanOptions };
 

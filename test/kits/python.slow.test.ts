@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { FLAGS } from '../../src/settings/flags.js';
+import { readReport } from '../support/faults/drill-command.js';
 import { extendEnvironment, pypiPackages } from '../support/programs/current-python.js';
 import { outputIn } from '../support/programs/installed-project.js';
 import { PACK_TIMEOUT_MS } from '../support/programs/release-files.js';
@@ -97,6 +98,25 @@ test('shows a drill the attempts that have failed', MANY_STEPS, async () => {
   const pytest = [bin('python'), '-m', 'pytest', '--reruns=1', 'test_retried.py'];
   await outputOfFailure(folder, [bin('keyspan'), ...REFUSING_DRILL, ...pytest], { PATH });
   expectAttemptsJudged(folder);
+});
+
+test('shows a drill the attempts of tests without its fixtures', MANY_STEPS, async () => {
+  const pytest = [bin('python'), '-m', 'pytest', '-n2', '--reruns=1', 'test_plain.py'];
+  await outputOfFailure(folder, [bin('keyspan'), ...REFUSING_DRILL, ...pytest], { PATH });
+  expectAttemptsJudged(folder);
+});
+
+test('tells a drill nothing else about tests without its fixtures', MANY_STEPS, async () => {
+  const fixture =
+    'import boto3, pytest\n@pytest.fixture\ndef key(): boto3.client("kms").create_key()';
+  write(join(folder, 'test_own.py'), `${fixture}\ndef test_a(key): pass\n`);
+  const pytest = [bin('python'), '-m', 'pytest', 'test_own.py'];
+  await outputOfFailure(folder, [bin('keyspan'), ...NORMAL_RUN, ...pytest], { PATH });
+  const { normal, untried } = readReport(join(folder, 'drill.json'));
+  expect(normal.code, normal.output).toBe(0);
+  expect(untried).toMatchObject([{ call: 'kms:CreateKey' }]);
+  expect(untried).not.toMatchObject([{ reason: 'set-up' }]);
+  expect(JSON.stringify(untried)).not.toContain('test_a');
 });
 
 test('requires the faults of a test that has skipped a subtest', MANY_STEPS, async () => {

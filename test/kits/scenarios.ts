@@ -55,6 +55,23 @@ async function expectNoLeftovers(run: PuppetRun): Promise<void> {
   await expect.poll(() => run.listLeftovers(), { timeout: PATIENCE_MS }).toEqual([]);
 }
 
+/** Each puppet gives a request's action, key, context `tenant`, caller and error, or else `-`. */
+async function listsRequests(test: Puppet): Promise<void> {
+  const client = await connect(test, 'account');
+  const { Arn: key, AWSAccountId: account } = (await client.createKey({})).KeyMetadata ?? {};
+  const letter = { Plaintext: Buffer.from('hello'), EncryptionContext: { tenant: 'a' } };
+  await client.encrypt({ KeyId: key, ...letter });
+  await expect(client.describeKey({ KeyId: 'alias/b' })).rejects.toThrow('not found');
+  await listKeys(client);
+  const caller = `arn:aws:iam::${account}:root`;
+  expect((await test.ask('requests')).split(',')).toEqual([
+    `kms:CreateKey ${key} - ${caller} -`,
+    `kms:Encrypt ${key} a ${caller} -`,
+    `kms:DescribeKey alias/b - ${caller} NotFoundException`,
+    `kms:ListKeys - - ${caller} -`,
+  ]);
+}
+
 async function isolates(test: Puppet): Promise<{ token: string }> {
   const [root, account] = [await connect(test), await connect(test, 'account')];
   expect(await test.ask('default-key')).toBe('test');
@@ -166,6 +183,12 @@ async function sharesAndSurvivesAKill(runner: Runner): Promise<void> {
     expect(useToken(own, '--list-objects')).toMatch(/^cluster-\w+\n$/);
   });
 
+  await step('a test needs an account to tell its requests from the others', async () => {
+    expect(await first.try('requests')).toMatch(/^KeyspanUsage: .*account\(\)/);
+    await createKey(await connect(second));
+    await listsRequests(first);
+  });
+
   await step("a pause waits for the other worker's test", async () => {
     const pausing = first.ask('hsm a pause');
     for (let count = 0; count < 5; count += 1) await createKey(await connect(second));
@@ -229,9 +252,11 @@ async function requiresFaults(runner: Runner): Promise<void> {
   (await inject('Decrypt')).endAsSkipped();
   const cleared = await inject('Encrypt');
   await cleared.ask('clear-faults');
+  await step('requests()', () => listsRequests(cleared));
   cleared.pass();
   const fired = await inject('ListKeys');
   await expect(listKeys(await connect(fired))).rejects.toThrow('injected');
+  expect(await fired.ask('requests')).toMatch(/^kms:ListKeys - - \S+:root ThrottlingException$/);
   fired.pass();
   const { code, output } = await run.ended;
   expect([code, output]).toEqual([1, expect.stringMatching(/kms:Sign in .* never fired/)]);

@@ -156,6 +156,17 @@ test.for(sample(VERSIONS, 1))(
   },
 );
 
+test('requests() needs an account if files may run in parallel, even in a lone test', async () => {
+  const files = {
+    'own/a.spec.mjs': `import { test } from 'keyspan/vitest';
+test('asks', ({ keyspan }) => keyspan.requests());`,
+    'own/b.spec.mjs': "import { test } from 'vitest';\ntest.skip('idle');",
+  };
+  const parallel = await runFiles(files, 'own/', '--maxWorkers=2');
+  expect(parallel).toMatchObject({ code: 1, output: expect.stringContaining('with account()') });
+  expect(await runFiles(files, 'own/', '--no-file-parallelism')).toMatchObject({ code: 0 });
+});
+
 test.for(sample(VERSIONS, 2))(
   'fixtures and reasons work with %s',
   MANY_STEPS,

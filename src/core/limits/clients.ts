@@ -113,6 +113,10 @@ export const CLIENT_LIMITS = {
   test_undo_steps_max: 1_000,
   /** recent requests whose connection is kept, to find the worker that has sent one */
   test_requests_max: 1_024,
+  /** beyond these requests of a test, its `requests()` throws */
+  test_listed_requests_max: 10_000,
+  /** the same for the sum of their encryption contexts */
+  test_listed_contexts_max_chars: 4_000_000,
   /** how long a kit waits for an answer of its engine */
   kit_answer_timeout_ms: 1_800_000,
   /** a test's or hook's time in a vitest project that sets none */

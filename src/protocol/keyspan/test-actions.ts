@@ -30,6 +30,7 @@ export type Phase = Infer<typeof phase>;
 export type HookPhase = Exclude<Phase, 'test'>;
 
 const testName = text({ min: 0, max: LIMITS.test_name_max_chars });
+const failure = optional(text({ min: 0, max: LIMITS.test_failure_max_chars }));
 
 export const TEST_ACTIONS = {
   /**
@@ -45,6 +46,8 @@ export const TEST_ACTIONS = {
       thread: optional(int({ min: 0 })),
       isGroup: flag,
       isConcurrent: optional(flag),
+      /** whether its runner may run other tests beside it, even if none is running now */
+      isParallel: optional(flag),
       isSetUp: optional(flag),
       /** the name of the test's first attempt, if a retry has another */
       repeats: optional(testName),
@@ -97,10 +100,13 @@ export const TEST_ACTIONS = {
    * in a temporary installation, the test's failed logins as the default user stop counting.
    * `failure` is absent if the test has passed, was skipped, or has failed as expected
    */
-  TestEnd: action(
-    object({ id, failure: optional(text({ min: 0, max: LIMITS.test_failure_max_chars })) }),
-    returns(),
-  ),
+  TestEnd: action(object({ id, failure }), returns()),
+  TestRequests: action(object({ id }), returns<{ readonly requests: readonly TestRequest[] }>()),
+  /**
+   * for tests that use nothing else of their kit: ends a process's attempt, which has failed if
+   * there is a `failure`, and begins one of the test `name`
+   */
+  TestAttempt: action(object({ pid, name: optional(testName), failure }), returns()),
 };
 
 export interface Warned {
@@ -120,6 +126,20 @@ export interface Orphan {
   readonly id: number;
   readonly name: string;
   readonly steps: readonly UndoStep[];
+}
+
+/** An AWS or WebSocket request that a test has sent. */
+export interface TestRequest {
+  /** such as `kms:Decrypt`. The WebSocket's actions for HSM users have no prefix */
+  readonly action: string;
+  /** the key's ARN, or what the request has named if there is no such key */
+  readonly key?: string | undefined;
+  /** empty if the request has none */
+  readonly encryptionContext: Readonly<Record<string, string>>;
+  /** the ARN of the sender, unless its credentials were refused */
+  readonly caller?: string | undefined;
+  /** such as `AccessDeniedException` */
+  readonly error?: string | undefined;
 }
 
 export interface TestRefusal {

@@ -30,6 +30,8 @@ export interface KitInstallation {
   readonly keyspan: Keyspan;
   /** whether it is that of a surrounding command, whose variables this process has inherited */
   readonly isJoined: boolean;
+  /** whether no other worker uses it */
+  readonly isSeparate?: boolean;
   /** a change to one of these files may change a test's result */
   readonly files: readonly string[];
 }
@@ -52,7 +54,8 @@ export async function openInstallation(given: KitOptions): Promise<KitInstallati
   const files = await listInputFiles(options);
   const start = (): Promise<Keyspan> =>
     startNested(options, separate ? 'separate' : 'kit', outerCommands);
-  if (separate || share === undefined) return { keyspan: await start(), isJoined: false, files };
+  if (separate || share === undefined)
+    return { keyspan: await start(), isJoined: false, isSeparate: true, files };
   const keyspan = await shareInstallation(run, start, startTimeoutMs(options));
   return { keyspan, isJoined: false, files };
 }

@@ -56,6 +56,8 @@ const TEST = object({
   group: optional(flag),
   setUp: optional(flag),
   continues: optional(flag),
+  workers: optional(flag),
+  threads: optional(flag),
 });
 const PHASE = object({ setUp: flag, tearDown: optional(flag) });
 const OUTCOME = object({
@@ -114,6 +116,7 @@ const METHODS: Readonly<Record<string, Method>> = {
   }),
   clearFaults: method(none, (keyspan) => keyspan.clearFaults()),
   refusals: method(none, async (keyspan) => ({ text: await keyspan.refusals() })),
+  requests: method(none, async (keyspan) => ({ requests: await keyspan.requests() })),
 };
 
 const target = open({ test: optional(int({ min: 1 })) });
@@ -208,7 +211,8 @@ export class KitMethods {
     return {
       begin: method(TEST, async (keyspan, test) => {
         const kind = { isGroup: test.group, isSetUp: test.setUp, continues: test.continues };
-        const begun = await keyspan.beginTestOf(this.#runner, test.name, kind);
+        const isParallel = test.threads || (test.workers && !this.#installation.isSeparate);
+        const begun = await keyspan.beginTestOf(this.#runner, test.name, { ...kind, isParallel });
         this.#lastTest += 1;
         this.#tests.set(this.#lastTest, begun);
         return { test: this.#lastTest };

@@ -6,25 +6,33 @@ import { LIMITS } from '../../core/limits.js';
 import { readVersion } from '../../core/package-file.js';
 import { line } from '../../core/text/printable-text.js';
 import { describeError, EXIT, getExitCode, ignoreOutputErrors } from '../../terminal/output.js';
+import { AttemptMethods } from './attempt-methods.js';
 import { openInstallation, type KitOptions } from './installation.js';
 import { KitMethods } from './methods.js';
 
 const PROTOCOL = 1;
 const RUNNER_POLL_MS = 500;
 
+interface EngineOptions extends KitOptions {
+  readonly protocol: string;
+  readonly attempts?: boolean;
+}
+
 const send = (message: object): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
 
 /** Serves requests in order until the kit sends `close` or goes away. */
-export async function serveKit(given: KitOptions & { readonly protocol: string }): Promise<number> {
-  const { protocol, ...options } = given;
+export async function serveKit(given: EngineOptions): Promise<number> {
+  const { protocol, attempts, ...options } = given;
   ignoreOutputErrors();
   const input = createInterface({ input: process.stdin });
   const lines = input[Symbol.asyncIterator]();
   const runner = watchRunner(input);
-  let methods: KitMethods;
+  let methods: KitMethods | AttemptMethods;
   try {
     checkProtocol(protocol);
-    methods = new KitMethods(await openInstallation(options), { runner, routing: options });
+    methods = attempts
+      ? new AttemptMethods(runner)
+      : new KitMethods(await openInstallation(options), { runner, routing: options });
   } catch (error) {
     send({ id: 0, ...describeError(error) });
     process.stdin.destroy();

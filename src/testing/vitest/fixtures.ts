@@ -1,8 +1,9 @@
 import { test as base, type TestAPI } from 'vitest';
+import type { TestRequest } from '../../protocol/keyspan/test-actions.js';
 import type { Keyspan, TestAccount } from '../keyspan.js';
 import { beginTest, connect, useAccount } from './worker.js';
 
-export type { Keyspan, TestAccount };
+export type { Keyspan, TestAccount, TestRequest };
 
 /** What a test can ask for in its first parameter. */
 export interface KeyspanFixtures {

@@ -32,7 +32,13 @@ async function setUp(project: TestProject): Promise<(() => Promise<void>) | unde
   runs.set(config, run);
   const { root } = project.config;
   const words = Object.values(readArguments(project) ?? {}).flat();
-  const installation = new ProjectInstallation({ root, words, run, isWatching: config.watch });
+  const installation = new ProjectInstallation({
+    root,
+    words,
+    run,
+    isWatching: config.watch,
+    hasSeveralWorkers: hasSeveralWorkers(project),
+  });
   const key = JSON.stringify([root, project.name]);
   await installations.get(key)?.close();
   installations.set(key, installation);
@@ -49,6 +55,13 @@ async function setUp(project: TestProject): Promise<(() => Promise<void>) | unde
     }
   });
   return () => installation.close();
+}
+
+/** The default number of workers counts as several, so that no test depends on the machine. */
+function hasSeveralWorkers(project: TestProject): boolean {
+  const { config, state } = project.vitest;
+  const files = state.getPaths().filter((path) => project.matchesTestGlob(path));
+  return files.length > 1 && (project.config.maxWorkers ?? config.maxWorkers) !== 1;
 }
 
 /** Vitest prints an error's frames and properties, which would only hide the message. */

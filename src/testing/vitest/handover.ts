@@ -16,6 +16,8 @@ export interface Variables {
 
 export interface Handover extends Variables {
   readonly home: string;
+  /** whether vitest may run the project's files in several workers at once */
+  readonly hasSeveralWorkers: boolean;
 }
 
 /** Takes the place of the `Handover` if the installation has not started for a rerun. */

@@ -13,6 +13,7 @@ export interface ProjectSettings {
   /** the same for the projects that may share an installation */
   readonly run: string;
   readonly isWatching: boolean;
+  readonly hasSeveralWorkers: boolean;
 }
 
 const listChangeTimes = (files: readonly string[]): string =>
@@ -32,13 +33,13 @@ export class ProjectInstallation {
 
   /** @throws KeyspanError if it does not start */
   async open(): Promise<Handover> {
-    const { root, words, run, isWatching } = this.#settings;
+    const { root, words, run, isWatching, hasSeveralWorkers } = this.#settings;
     const engine = new Engine([...words, '--share', `${run} ${this.#reruns}`], root);
     const started = await engine.start();
     this.#engine = engine;
     if (isWatching) this.#restore = await prepareRestore(started);
     const { env, unset } = started.account;
-    return { home: started.home, env, unset };
+    return { home: started.home, env, unset, hasSeveralWorkers };
   }
 
   /**

@@ -3,7 +3,7 @@ import { explainEndedDaemon } from '../ended-daemon.js';
 import { describeFailure } from '../failure-text.js';
 import type { Keyspan } from '../keyspan.js';
 import { pauseInRealTime } from '../real-time.js';
-import type { Runner } from '../test-scope.js';
+import type { Runner, TestKind } from '../test-scope.js';
 import {
   appendToError,
   canPass,
@@ -27,6 +27,8 @@ export class TestFile {
   readonly #file: RunnerTestFile;
   readonly #installation: Keyspan;
   readonly #runner: Runner;
+  /** what all its tests have in common */
+  readonly #kind: TestKind;
   readonly #tests = new Map<RunnerTestCase, Promise<Keyspan>>();
   /** the suites whose hooks have not failed so far */
   readonly #soundSuites: Set<RunnerTestSuite>;
@@ -41,10 +43,11 @@ export class TestFile {
   #lastChange: Promise<unknown> = Promise.resolve();
   #hasEnded = false;
 
-  constructor(file: RunnerTestFile, installation: Keyspan, runner: Runner) {
+  constructor(file: RunnerTestFile, installation: Keyspan, runner: Runner, kind: TestKind) {
     this.#file = file;
     this.#installation = installation;
     this.#runner = runner;
+    this.#kind = kind;
     this.#hooksName = formatName(file);
     this.#soundSuites = new Set(listSuites(file));
   }
@@ -64,7 +67,7 @@ export class TestFile {
       const kind = { isConcurrent: isConcurrent(task), repeats: this.#firstNames.get(task) };
       if (!kind.repeats) this.#firstNames.set(task, name);
       this.#hooksName = `the hooks after ${name}`;
-      return await this.#installation.beginTestOf(this.#runner, name, kind);
+      return await this.#installation.beginTestOf(this.#runner, name, { ...this.#kind, ...kind });
     });
     this.#tests.set(task, beginning);
     // a test that is retried keeps the errors of its earlier attempts

@@ -62,7 +62,9 @@ export async function beginFile(task: RunnerTestFile, hooks: SuiteHooks): Promis
   await endFile();
   leaveOutTests(task);
   const installation = await connect();
-  file = new TestFile(task, installation, describeRunner());
+  file = new TestFile(task, installation, describeRunner(), {
+    isParallel: handover?.hasSeveralWorkers,
+  });
   await file.begin();
   const mark = createSetUpMarker(installation.home, describeRunner());
   if (!mark) return;

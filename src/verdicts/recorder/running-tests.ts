@@ -9,6 +9,8 @@ import { isDrillsRefusal } from '../../protocol/keyspan/drill/drill-errors.js';
 import type { OperatorResults } from '../../protocol/keyspan/operator.js';
 import type { OperatorHandlers } from '../../operator/server.js';
 import type { ChangeKind, RestoreGuard } from '../../operator/snapshots/restore-guard.js';
+import { PlainAttempts } from '../../operator/tests/plain-attempts.js';
+import { TestRequests } from '../../operator/tests/test-requests.js';
 import {
   isSameWorker,
   readWorkerTag,
@@ -77,6 +79,8 @@ const nameNewest = (tests: readonly RunningTest[]): string | undefined =>
  */
 export class RunningTests implements RestoreGuard {
   readonly attempts = new Attempts();
+  readonly plain = new PlainAttempts(this.attempts);
+  readonly requests = new TestRequests();
   readonly #tests = new Map<number, RunningTest>();
   /** the connections of recent requests. Their process is looked up only when it matters */
   readonly #sockets = new BoundedMap<ClientSocket>(LIMITS.test_requests_max);
@@ -213,10 +217,7 @@ export class RunningTests implements RestoreGuard {
         return {};
       },
       TestAccount: async ({ id, account }) => {
-        const { accounts } = this.#require(id);
-        if (accounts.size >= LIMITS.test_accounts_max) return {};
-        accounts.add(account);
-        this.#idleAccounts.add(account);
+        this.#addAccount(id, account);
         return {};
       },
       TestRefusals: async ({ id }) => {
@@ -239,6 +240,14 @@ export class RunningTests implements RestoreGuard {
         return {};
       },
     } satisfies Partial<OperatorHandlers>;
+  }
+
+  #addAccount(id: number, account: string): void {
+    const { accounts } = this.#require(id);
+    this.requests.addAccount(id, account);
+    if (accounts.size >= LIMITS.test_accounts_max) return;
+    accounts.add(account);
+    this.#idleAccounts.add(account);
   }
 
   #noteFailedLogin(failure: FailedLogin): void {
@@ -296,6 +305,7 @@ export class RunningTests implements RestoreGuard {
     for (const other of this.#all()) noteOverlap(test, other);
     this.#lastId += 1;
     this.#tests.set(this.#lastId, test);
+    this.requests.begin(this.#lastId, given);
     return { id: this.#lastId };
   }
 
@@ -371,6 +381,7 @@ export class RunningTests implements RestoreGuard {
     if (test) this.#strays.noteEnd(test);
     for (const account of test?.accounts ?? []) this.#idleAccounts.delete(account);
     this.#tests.delete(id);
+    this.requests.end(id);
   }
 
   #listRunning(): RunningTest[] {

@@ -22,7 +22,7 @@ export const WITHOUT_CONFLICT = [
     `Version Status Credentials ClusterCertificates CertificateList StartSettings AuditHead
     RecordRead OwnRecordRead TestRefusals AwsRefusals MachineAudit ClusterEndpoints PendingWork
     BackupShow CiphertextLocate PrincipalShow ClusterEvidence ClusterReview XksCredentialList
-    TokenDefault Pkcs11Refusals SnapshotList SecretCompare`,
+    TokenDefault Pkcs11Refusals SnapshotList SecretCompare TestRequests`,
     'only reports the state',
   ),
   exempt('operator', 'BackupExport HomeCopy', 'writes only to the path that its caller has chosen'),
@@ -34,7 +34,7 @@ export const WITHOUT_CONFLICT = [
   exempt(
     'operator',
     `RecordStart RecordFinish OwnRecordReset Pkcs11Trace LenienciesTake TestWarn
-    TestAccount TestDefaultAccount TestPhase`,
+    TestAccount TestDefaultAccount TestPhase TestAttempt`,
     'changes only what the daemon notes about requests, in its memory',
   ),
   exempt(

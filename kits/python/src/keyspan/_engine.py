@@ -14,6 +14,7 @@ from typing import Any
 from keyspan._pipes import NoProgress, Pipes
 
 BUNDLED_COMMAND = Path(__file__).parent / "archive" / "bin" / "keyspan"
+FAILURE_CHARS_MAX = 32_768
 _DEFAULT_TIMEOUT_SECONDS = 1800
 
 

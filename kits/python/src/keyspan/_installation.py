@@ -11,9 +11,7 @@ from pathlib import Path
 from typing import Any, Literal, Self
 
 from keyspan._botocore_data import share_botocore_data
-from keyspan._engine import Engine
-
-_FAILURE_CHARS_MAX = 32_768
+from keyspan._engine import FAILURE_CHARS_MAX, Engine
 
 
 @dataclass(frozen=True)
@@ -33,6 +31,26 @@ class Fault:
     operation: str
     seen: int
     fired: int
+
+
+@dataclass(frozen=True)
+class Request:
+    """An AWS or WebSocket request that a test has sent."""
+
+    #: such as "kms:Decrypt"
+    action: str
+    #: the key's ARN, or what the request has named if there is no such key
+    key: str | None
+    encryption_context: dict[str, str]
+    #: the ARN of the sender, unless its credentials were refused
+    caller: str | None
+    #: such as "AccessDeniedException"
+    error: str | None
+
+
+def _read_request(sent: Mapping[str, Any]) -> Request:
+    key, caller, error = map(sent.get, ("key", "caller", "error"))
+    return Request(sent["action"], key, sent["encryptionContext"], caller, error)
 
 
 def _read_token(token: Mapping[str, Any]) -> Token:
@@ -245,6 +263,13 @@ class Keyspan:
         """Says what Keyspan has refused during the test, and why. It is empty if nothing was."""
         return str(self._call("refusals")["text"])
 
+    def requests(self) -> list[Request]:
+        """Lists the test's AWS and WebSocket requests, oldest first.
+
+        With several workers, the test needs an `account`, and only its accounts' requests count.
+        """
+        return [_read_request(sent) for sent in self._call("requests")["requests"]]
+
     def begin_test(self, name: str) -> Keyspan:
         """Returns the installation for one test. Closing that undoes its kills and faults."""
         return self._begin(name=name)
@@ -269,7 +294,7 @@ class Keyspan:
         elif failure is None:
             self._call("end", passed=passed)
         else:
-            self._call("end", passed=False, failure=failure[:_FAILURE_CHARS_MAX])
+            self._call("end", passed=False, failure=failure[:FAILURE_CHARS_MAX])
 
     def __enter__(self) -> Self:
         return self

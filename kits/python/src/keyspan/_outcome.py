@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from keyspan._engine import FAILURE_CHARS_MAX
+
 
 def _describe(error: BaseException | None) -> Iterator[str]:
     """Leaves the tracebacks out, because their source code may name an error that never came."""
@@ -36,4 +38,4 @@ class Outcome:
     @property
     def failure(self) -> str | None:
         """None if the test has passed, was skipped, or has failed as expected."""
-        return "\n".join(self._failures) if self._failures else None
+        return "\n".join(self._failures)[:FAILURE_CHARS_MAX] if self._failures else None

@@ -1,6 +1,7 @@
-"""The pytest plugin. It starts nothing until a test asks for one of its fixtures."""
+"""The pytest plugin. It starts no installation until a test asks for one of its fixtures."""
 
 import contextlib
+import os
 import shlex
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -13,6 +14,7 @@ from keyspan._chosen_tests import ChosenTests, read_chosen_tests
 from keyspan._engine import Engine
 from keyspan._outcome import Outcome
 from keyspan._phases import Phases
+from keyspan._plain_attempts import PlainAttempts, uses_fixtures
 from keyspan._user_endpoints import GUARD, watch_new_clients
 
 _PATH_OPTIONS = ("--module", "--reports", "--seed")
@@ -91,7 +93,8 @@ class _Run:
         finally:
             self._ending.enter_context(installation.root.environment())
             self._ending.enter_context(GUARD.protect(installation.aws["endpoint_url"]))
-        self.test = installation._begin(name=self._name, continues=continues)
+        workers = getattr(self._config, "workerinput", {}).get("workercount", 1) > 1
+        self.test = installation._begin(name=self._name, continues=continues, workers=workers)
         self._ending.callback(self._end, self.test)
         return self.test
 
@@ -118,7 +121,7 @@ class _Run:
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         self._name, self._refused = item.nodeid, ""
         self._outcome, self._idle_faults = Outcome(), ""
-        if "keyspan_session" in getattr(item, "fixturenames", ()):
+        if uses_fixtures(item):
             self.begin(self.start())
 
     @pytest.hookimpl(wrapper=True)
@@ -207,6 +210,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.stash[_RUN] = _Run(config)
     config.pluginmanager.register(config.stash[_RUN])
     config.pluginmanager.register(_PHASES)
+    if "KEYSPAN_DRILL_RUN" in os.environ:
+        config.pluginmanager.register(PlainAttempts())
     if (tests := read_chosen_tests()) is not None:
         config.pluginmanager.register(ChosenTests(tests, config.rootpath))
 

@@ -65,7 +65,7 @@ interface DrillParts extends SitesParts, SetUpParts {
   readonly programs: ProgramFilter | undefined;
   readonly tests: Pick<
     RunningTests,
-    'findName' | 'hasSeenAny' | 'findRepeatable' | 'findHookPhase' | 'listAttempts'
+    'findName' | 'hasSeenAny' | 'findRepeatable' | 'findHookPhase' | 'listAttempts' | 'plain'
   >;
   readonly claim: Claim;
 }
@@ -369,9 +369,9 @@ export class DrillRun implements Drill, Disposable {
 
   #noteHitTests(call: ApplicationCall): void {
     const caller = findCaller(call);
-    const { program } = caller;
-    const attempts = this.#tests.listAttempts(typeof program === 'number' ? program : undefined);
-    this.attempts.noteHit(attempts);
+    const pid = typeof caller.program === 'number' ? caller.program : undefined;
+    const attempts = this.#tests.listAttempts(pid);
+    this.attempts.noteHit([...attempts, ...this.#tests.plain.list(pid)]);
     const phase = this.#setUp.findPhase(call, caller);
     if (phase || attempts.length > 0) this.#hitPhases.add(phase ?? 'test');
   }

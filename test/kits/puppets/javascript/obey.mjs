@@ -6,6 +6,8 @@ import { parseArgs } from 'node:util';
 const describe = ({ endpoint, region, credentials }) =>
   [endpoint, region, credentials.accessKeyId, credentials.secretAccessKey].join(' ');
 const describeToken = ({ module, label, slot, pin }) => [module, label, slot, pin].join(' ');
+const describeRequest = ({ action, key, encryptionContext, caller, error }) =>
+  [action, key, encryptionContext.tenant, caller, error].map((word) => word ?? '-').join(' ');
 const seconds = async (date) => (await date).getTime() / 1000;
 
 const listVerbs = (keyspan) => ({
@@ -27,6 +29,7 @@ const listVerbs = (keyspan) => ({
   fault: (kind, name, error, ...[times, mark]) =>
     keyspan.fault({ [kind]: name, error, times: Number(times), optional: mark === 'optional' }),
   fired: async () => (await keyspan.faults()).reduce((sum, { fired }) => sum + fired, 0),
+  requests: async () => (await keyspan.requests()).map(describeRequest).join(),
   'clear-faults': () => keyspan.clearFaults(),
 });
 

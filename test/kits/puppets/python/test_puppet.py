@@ -18,6 +18,11 @@ def describe_token(token):
     return f"{token.module} {token.label} {token.slot} {token.pin}"
 
 
+def describe_request(sent):
+    words = sent.action, sent.key, sent.encryption_context.get("tenant"), sent.caller, sent.error
+    return " ".join(word or "-" for word in words)
+
+
 def perform(keyspan, verb, *words):
     if verb == "hsm":
         return getattr(keyspan.hsm(words[0]), words[1])()
@@ -40,6 +45,7 @@ def perform(keyspan, verb, *words):
         "advance": lambda days: keyspan.clock.advance(timedelta(days=int(days))).timestamp(),
         "reset": lambda: keyspan.clock.reset().timestamp(),
         "fired": lambda: sum(fault.fired for fault in keyspan.faults()),
+        "requests": lambda: ",".join(map(describe_request, keyspan.requests())),
         "clear-faults": keyspan.clear_faults,
     }[verb](*words)
 

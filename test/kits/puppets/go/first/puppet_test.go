@@ -3,6 +3,7 @@ package puppet
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,14 @@ func describe(aws keyspan.AWS) string {
 
 func describeToken(token keyspan.Token) string {
 	return fmt.Sprintf("%s %s %d %s", token.Module, token.Label, token.Slot, token.PIN)
+}
+
+func describeRequest(sent keyspan.Request) string {
+	words := []string{sent.Action, sent.Key, sent.EncryptionContext["tenant"], sent.Caller, sent.Error}
+	for i, word := range words {
+		words[i] = cmp.Or(word, "-")
+	}
+	return strings.Join(words, " ")
 }
 
 func number(text string) int {
@@ -76,6 +85,12 @@ func perform(ks *keyspan.Keyspan, verb string, words []string) any {
 			fired += fault.Fired
 		}
 		return fired
+	case "requests":
+		var described []string
+		for _, sent := range ks.Requests() {
+			described = append(described, describeRequest(sent))
+		}
+		return strings.Join(described, ",")
 	case "clear-faults":
 		ks.ClearFaults()
 	}

@@ -4,6 +4,7 @@ import static java.util.stream.Collectors.toUnmodifiableMap;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /** An object in one of Keyspan's replies. It may have fields that this kit does not know. */
 record JsonObject(Map<String, Object> fields) {
@@ -13,6 +14,10 @@ record JsonObject(Map<String, Object> fields) {
 
   String getString(String name) {
     return get(name, String.class);
+  }
+
+  Optional<String> findString(String name) {
+    return has(name) ? Optional.of(getString(name)) : Optional.empty();
   }
 
   long getLong(String name) {

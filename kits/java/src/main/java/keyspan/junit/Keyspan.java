@@ -9,6 +9,7 @@ import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * A running installation, as a whole or as one test sees it. Its methods throw {@link
@@ -63,6 +64,22 @@ public final class Keyspan implements AutoCloseable {
     }
   }
 
+  /**
+   * An AWS or WebSocket request that a test has sent.
+   *
+   * @param action such as {@code kms:Decrypt}
+   * @param key the key's ARN, or what the request has named if there is no such key
+   * @param encryptionContext empty if the request has none
+   * @param caller the ARN of the sender, unless its credentials were refused
+   * @param error such as {@code AccessDeniedException}
+   */
+  public record Request(
+      String action,
+      Optional<String> key,
+      Map<String, String> encryptionContext,
+      Optional<String> caller,
+      Optional<String> error) {}
+
   private Keyspan(Engine engine, Long test) {
     this.engine = engine;
     this.test = test;
@@ -75,7 +92,11 @@ public final class Keyspan implements AutoCloseable {
 
   /** Returns the installation for one test. Closing that undoes its kills and faults. */
   public Keyspan beginTest(String name) {
-    return begin(Map.of("name", name));
+    return beginTest(name, false);
+  }
+
+  Keyspan beginTest(String name, boolean isConcurrent) {
+    return begin(Map.of("name", name, "threads", isConcurrent));
   }
 
   /** Like {@link #beginTest}, for what runs outside any test, such as {@code @BeforeAll}. */
@@ -213,6 +234,15 @@ public final class Keyspan implements AutoCloseable {
   }
 
   /**
+   * Lists the test's AWS and WebSocket requests, oldest first. With several forks or concurrent
+   * tests, the test needs a {@link #newAccount}, and only its accounts' requests count.
+   */
+  public List<Request> requests() {
+    List<JsonObject> requests = call("requests", Map.of()).getObjects("requests");
+    return requests.stream().map(Keyspan::toRequest).toList();
+  }
+
+  /**
    * Ends the test, and throws if one of its faults never fired. Without a test, it leaves the
    * installation, which stops if nothing else uses it.
    */
@@ -336,6 +366,15 @@ public final class Keyspan implements AutoCloseable {
         token.getString("label"),
         token.getString("pin"),
         token.getLong("slot"));
+  }
+
+  private static Request toRequest(JsonObject request) {
+    return new Request(
+        request.getString("action"),
+        request.findString("key"),
+        request.getObject("encryptionContext").toStringMap(),
+        request.findString("caller"),
+        request.findString("error"));
   }
 
   private static Fault.Status toStatus(JsonObject fault) {

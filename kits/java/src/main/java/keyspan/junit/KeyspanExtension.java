@@ -20,6 +20,8 @@ import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
 import org.junit.jupiter.api.extension.TestInstanceFactoryContext;
 import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
 import org.junit.jupiter.api.extension.TestWatcher;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.junit.jupiter.api.parallel.Isolated;
 import org.junit.platform.commons.support.AnnotationSupport;
 
 /** The JUnit extension behind {@link KeyspanTest}. */
@@ -32,6 +34,7 @@ public final class KeyspanExtension
         InvocationInterceptor,
         ParameterResolver {
   private static final Namespace NAMESPACE = Namespace.create(KeyspanExtension.class);
+  private static final String PARALLEL = "junit.jupiter.execution.parallel.enabled";
 
   /** What {@code @BeforeAll} gets. JUnit closes it when the class ends. */
   private record Group(Keyspan keyspan) implements AutoCloseable {
@@ -62,9 +65,8 @@ public final class KeyspanExtension
 
   @Override
   public void beforeEach(ExtensionContext context) {
-    context
-        .getStore(NAMESPACE)
-        .put(Keyspan.class, useInstallation(context).beginTest(name(context)));
+    Keyspan test = useInstallation(context).beginTest(name(context), isConcurrent(context));
+    context.getStore(NAMESPACE).put(Keyspan.class, test);
   }
 
   @Override
@@ -208,6 +210,14 @@ public final class KeyspanExtension
     } catch (KeyspanException error) {
       failure.addSuppressed(error);
     }
+  }
+
+  /** A test's mode does not show whether parallel execution is on, or its class runs alone. */
+  private static boolean isConcurrent(ExtensionContext context) {
+    return context.getConfigurationParameter(PARALLEL, Boolean::parseBoolean).orElse(false)
+        && listLineage(context).anyMatch(one -> one.getExecutionMode() == ExecutionMode.CONCURRENT)
+        && listLineage(context)
+            .noneMatch(one -> AnnotationSupport.isAnnotated(one.getTestClass(), Isolated.class));
   }
 
   private static String name(ExtensionContext context) {

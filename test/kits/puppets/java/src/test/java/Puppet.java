@@ -64,6 +64,8 @@ abstract class Puppet {
         yield run(() -> keyspan.fault(words.length > 5 ? fault.optional() : fault));
       }
       case "fired" -> keyspan.faults().stream().mapToLong(Fault.Status::fired).sum();
+      case "requests" ->
+          String.join(",", keyspan.requests().stream().map(Puppet::describe).toList());
       default -> run(keyspan::clearFaults);
     };
   }
@@ -82,6 +84,16 @@ abstract class Puppet {
   private static String describe(Keyspan.Aws aws) {
     return String.join(
         " ", aws.endpoint().toString(), aws.region(), aws.accessKeyId(), aws.secretAccessKey());
+  }
+
+  private static String describe(Keyspan.Request sent) {
+    return String.join(
+        " ",
+        sent.action(),
+        sent.key().orElse("-"),
+        sent.encryptionContext().getOrDefault("tenant", "-"),
+        sent.caller().orElse("-"),
+        sent.error().orElse("-"));
   }
 
   private static String describe(Keyspan.Token token) {
