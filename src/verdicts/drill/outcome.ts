@@ -48,3 +48,7 @@ export const isNewFailure = (row: DrillRow): boolean => hasFailed(row) && !row.a
 
 /** Whether the report explains a row, even if it has passed. */
 export const needsAttention = (row: DrillRow): boolean => hasFailed(row) || row.unfinished === true;
+
+/** Whether a row's warning is why it needs attention, and not a remark of its own. */
+export const explainsItself = ({ unfinished, places, result }: DrillRow): boolean =>
+  unfinished === true || (places !== undefined && result === 'inconclusive');

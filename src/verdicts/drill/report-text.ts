@@ -5,22 +5,14 @@ import { explainExitCode, indent } from '../finding-text.js';
 import { formatJunitSuite, toSkippedCase, type TestCase } from '../runner/junit.js';
 import { formatUntried } from './places/coverage-text.js';
 import { formatCauses } from './findings/causes.js';
-import {
-  explainsItself,
-  formatDetails,
-  formatOutput,
-  type Layout,
-} from './findings/row-finding.js';
+import { formatDetails, formatOutput, type Layout } from './findings/row-finding.js';
 import { formatResult } from './row-text.js';
 import { formatFailureTable, formatRunTable } from './tables.js';
-import { isNewFailure, showsNothing, needsAttention } from './outcome.js';
+import { explainsItself, isNewFailure, showsNothing, needsAttention } from './outcome.js';
 import type { DrillPlan } from './plan.js';
 import type { DrillReport, DrillRow } from './rows.js';
 import { formatRepeatedTests } from './subsets/repeated-tests.js';
 
-const NONE_INJECTED = 'No failure was injected, so the drill has shown nothing.';
-const NONE_CONCLUSIVE = 'No run is conclusive, so the drill has shown nothing.';
-const PARTIAL = 'The drill has not tried every place, which --strict does not allow.';
 const NO_ROW = 'no run showed how the program handles a failure';
 const INTERRUPTED = 'The drill was interrupted, so its remaining runs are missing.';
 const SCREEN_LINES = 40;
@@ -42,14 +34,8 @@ function formatSummary({ rows, stopped, interrupted, partial }: DrillReport): st
   return `Drill: ${parts.join(', ') || 'no rows'}${gap}.${hint}`;
 }
 
-/** Says why a drill does not pass, unless its rows do. */
-function explainNoPass({ stopped, interrupted, passed, rows }: DrillReport): string | undefined {
-  if (interrupted) return INTERRUPTED;
-  if (stopped !== undefined) return stopped;
-  if (passed || rows.some(isNewFailure)) return undefined;
-  if (!rows.every(showsNothing)) return PARTIAL;
-  return rows.some(({ injected }) => injected) ? NONE_CONCLUSIVE : NONE_INJECTED;
-}
+const explainEarlyEnd = ({ stopped, interrupted }: DrillReport): string | undefined =>
+  interrupted ? INTERRUPTED : stopped;
 
 const needsDetails = (row: DrillRow): boolean =>
   !row.accepted && (needsAttention(row) || row.result === 'inconclusive');
@@ -63,13 +49,12 @@ function listFailureReasons({ stopped, rows }: DrillReport): string[] {
     ),
     'showed nothing, which --strict does not allow': failing.filter(({ required }) => required),
   };
-  const reasons: string[] = [];
-  for (const [outcome, group] of Object.entries(groups)) {
-    if (group.length > 0) reasons.push(`${count(group.length, 'run')} ${outcome}`);
-  }
+  const reasons = Object.entries(groups)
+    .filter(([, group]) => group.length > 0)
+    .map(([outcome, group]) => `${count(group.length, 'run')} ${outcome}`);
   if (stopped !== undefined) reasons.push('the drill stopped early, for the reason above');
   if (reasons.length > 0) return reasons;
-  return [rows.every(showsNothing) ? NO_ROW : 'the result is partial'];
+  return [rows.every(showsNothing) ? NO_ROW : '--strict does not allow a partial result'];
 }
 
 function explainFailure(report: DrillReport): string[] {
@@ -90,7 +75,7 @@ export function formatReport(report: DrillReport, plan: Pick<DrillPlan, 'all'> =
   const warned = rows.filter((row) => row.warning && !explainsItself(row));
   const warnings = new Set(warned.map(({ warning }) => `Warning: ${warning}`));
   const end = [
-    explainNoPass(report),
+    explainEarlyEnd(report),
     report.repeated && formatRepeatedTests(report.repeated),
     formatUntried(report),
     ...explainFailure(report),
@@ -125,7 +110,8 @@ function toTestCase(row: DrillRow): TestCase {
 
 /** The normal run is a test case too, so that a drill that shows nothing does not pass. */
 export function formatJunit(report: DrillReport): string {
-  const message = explainNoPass(report);
+  const [ofWhole] = report.rows.some(isNewFailure) ? [] : explainFailure(report);
+  const message = explainEarlyEnd(report) ?? ofWhole;
   const failure = message === undefined ? undefined : { message, text: formatReport(report) };
   const normal = { name: 'normal run', ms: report.normal.ms, failure };
   const remarks = listRemarks(report).map(toSkippedCase);

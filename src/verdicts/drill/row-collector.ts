@@ -175,25 +175,18 @@ export class RowCollector {
     const hitPlace = all.length === 1 ? all[0] : undefined;
     const place = hitPlace?.name;
     const places = hitPlace ? undefined : all.map(({ name }) => name);
-    const shownPlaces = shown.map(({ site }) => this.#coverage.name(batch.failure, site));
+    const shownPlace = place && shown[0] && this.#coverage.name(batch.failure, shown[0].site);
     // the tests of the batch's other places have run too, and the harm may have shown there
     const needsAllTests = place !== undefined && batch.places.length > 1 && Boolean(this.subsets);
-    const choice = { name: row.failure, places: place ? shownPlaces : [], needsAllTests };
-    return { ...row, place, places, shownPlaces, hitPlace, repeat: this.#repeat(choice) };
+    const choice = { name: row.failure, places: shownPlace ? [shownPlace] : [], needsAllTests };
+    return { ...row, place, places, shownPlace, hitPlace, repeat: this.#repeat(choice) };
   }
 
   #addSharedFailure({ trial, row, suspects, name }: SharedFailure): void {
-    const { batch, run, hits } = trial;
-    // the key of a place that was not hit may have another name in each run
-    const namePlace = (site: KnownSite): string =>
-      describePlace(
-        batch.failure,
-        hits.find((hit) => hit.site === site) ?? { site, isRenamed: true },
-      ).name;
+    const { batch, run } = trial;
     const show = (site: KnownSite): string => this.#coverage.name(batch.failure, site);
     const repeat = this.#repeat({ name: row.failure, places: batch.places.map(show) });
-    const shownPlaces = suspects.map(show);
-    const placed = { ...row, places: suspects.map(namePlace), shownPlaces, repeat };
+    const placed = { ...row, places: suspects.map(show), repeat };
     const kept = keepOutput(placed, run, { name, logs: undefined });
     this.#rows.get(row.failure)?.push(toInconclusive(kept, { isPartial: this.isPartial }));
   }

@@ -12,9 +12,8 @@ const formatSeconds = (ms: number): string => `${(ms / 1_000).toFixed(ms < 10_00
 export const formatExit = ({ code, signal }: { code: number; signal?: string | null }): string =>
   signal ? `killed by ${signal}` : `exit code ${code}`;
 
-export function formatPlace({ place, places, shownPlaces }: DrillRow): string {
-  return places ? count(places.length, 'place') : (shownPlaces?.[0] ?? place ?? '-');
-}
+export const formatPlace = ({ place, places, shownPlace }: DrillRow): string =>
+  shownPlace ?? place ?? (places ? count(places.length, 'place') : '-');
 
 /** From the worst to the best. */
 export const VERDICTS = [

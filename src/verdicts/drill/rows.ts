@@ -47,8 +47,8 @@ export interface DrillRow extends Verdict, Diagnosis {
   readonly place?: string | undefined;
   /** the places of a row that has several. Such a row has passed or is inconclusive */
   readonly places?: readonly string[] | undefined;
-  /** the place or the places, as the text names them. Saved reports do not have it */
-  readonly shownPlaces?: readonly string[] | undefined;
+  /** the place, as the text names it. Saved reports do not have it */
+  readonly shownPlace?: string | undefined;
   /** only a baseline's comparison uses it */
   readonly hitPlace?: RowPlace | undefined;
   /** those of the calls that were hit. Without `--include-set-up`, absent if all were a test's */
@@ -120,7 +120,7 @@ const toSavedRow = (row: DrillRow): DrillRow => ({
   symptom: undefined,
   commonCause: undefined,
   isRecoveryKnown: undefined,
-  shownPlaces: undefined,
+  shownPlace: undefined,
   hitPlace: undefined,
 });
 

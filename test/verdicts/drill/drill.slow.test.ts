@@ -236,7 +236,7 @@ test('a drill in which no failure strikes fails in every report', async () => {
   const script = `[ -e ${mark} ] || { touch ${mark}; ${RANDOM}; }`;
   const { code, stdout } = await drill(options, ['sh', '-c', script]);
   expect(code).toBe(1);
-  expect(stdout).toContain('No failure was injected');
+  expect(stdout).toContain('no run showed how the program handles a failure');
   expect(readFileSync(junit as string, 'utf8')).toContain('failures="1" skipped="1"');
 });
 

@@ -9,7 +9,7 @@ import { suggestBaseline } from '../advice.js';
 import { FAILURES } from '../failures.js';
 import { formatLaterCalls } from './later-calls.js';
 import { formatCall, formatPlace, formatResult, listDetails } from '../row-text.js';
-import { hasFailed } from '../outcome.js';
+import { explainsItself, hasFailed } from '../outcome.js';
 import { nameCall } from '../call-names.js';
 import type { DrillRow } from '../rows.js';
 import { describeLastingError } from '../judge/warnings.js';
@@ -31,10 +31,6 @@ const SEVERAL_PLACES = 'Only a run with a single place can fail a program, and n
 const UNTESTED = 'The drill has not shown whether the program survives this failure.';
 
 export const nameSeverity = (row: DrillRow): string => (hasFailed(row) ? 'Failed' : 'Warning');
-
-/** Whether a row's warning is why it needs attention, and not a remark of its own. */
-export const explainsItself = ({ unfinished, places, result }: DrillRow): boolean =>
-  unfinished === true || (places !== undefined && result === 'inconclusive');
 
 export function formatDetails(row: DrillRow, layout: Layout = 'full'): string {
   const isFull = layout === 'full';
@@ -62,8 +58,8 @@ export function formatDetails(row: DrillRow, layout: Layout = 'full'): string {
 }
 
 function describePlaces(row: DrillRow): string[] {
-  const { places, shownPlaces = places, injected } = row;
-  if (places) return [`The places are ${shownPlaces?.join('; ')}.`];
+  const { places, injected } = row;
+  if (places) return [`The places are ${places.join('; ')}.`];
   const place = formatPlace(row);
   return [
     ...(['-', formatCall(row)].includes(place) ? [] : [`The place is ${place}.`]),

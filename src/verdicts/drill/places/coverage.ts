@@ -79,7 +79,6 @@ export class Coverage {
     this.#places = places;
     this.#normal = normal;
     this.#plan = plan;
-    for (const each of places) this.#results.set(each, new Map());
   }
 
   /** Counts the places that a row has really hit, which may not be the planned ones. */
@@ -116,10 +115,10 @@ export class Coverage {
   }
 
   #note(places: Places, site: KnownSite, result: Result): void {
-    const results = this.#results.get(places);
+    const results = this.#results.getOrInsert(places, new Map());
     const counted = places.findRepresentative(site);
-    const earlier = results?.get(counted) ?? result;
-    if (RESULTS.indexOf(result) <= RESULTS.indexOf(earlier)) results?.set(counted, result);
+    const earlier = results.get(counted) ?? result;
+    if (RESULTS.indexOf(result) <= RESULTS.indexOf(earlier)) results.set(counted, result);
   }
 
   get report(): CoverageReport {
