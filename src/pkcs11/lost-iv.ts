@@ -5,7 +5,7 @@ import type { Program } from '../protocol/p11/frames.js';
 export type IvLosingClient = "Java's SunPKCS11" | "p11-kit's server";
 
 /** `p11-kit server` loads modules in this program, whose replies have no place for an IV. */
-const P11_KIT_SERVER = 'p11-kit-remote';
+const REMOTE_PROGRAM = 'p11-kit-remote';
 
 /** Names the client of a call, if that is known to lose a generated IV. */
 export function findIvLosingClient(
@@ -13,5 +13,5 @@ export function findIvLosingClient(
   request: { readonly notes?: number | undefined } | undefined,
 ): IvLosingClient | undefined {
   if (hasNote(request?.notes, 'FROM_SUNPKCS11')) return "Java's SunPKCS11";
-  return program?.program === P11_KIT_SERVER ? "p11-kit's server" : undefined;
+  return program?.program === REMOTE_PROGRAM ? "p11-kit's server" : undefined;
 }

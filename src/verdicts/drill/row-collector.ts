@@ -7,7 +7,8 @@ import { explainLostDaemon } from '../runner/lost-daemon.js';
 import { listVaryingWork } from './judge/work.js';
 import { NormalRuns } from './normal-runs.js';
 import { explainLoss, type ObservedRun } from './observed-run.js';
-import { hasFailed, isNewFailure, markRow, needsAttention, type RowDemands } from './outcome.js';
+import { hasFailed, isNewFailure, markRow, needsAttention, showsNothing } from './outcome.js';
+import type { RowDemands } from './outcome.js';
 import type { Coverage } from './places/coverage.js';
 import { describePlace, locateHits } from './places/hits.js';
 import type { Places } from './places/places.js';
@@ -153,7 +154,9 @@ export class RowCollector {
 
     this.#queue.noteRow(batch, hit, { hasFailed: hasFailed(row) });
     const planned = batch.places.length === 1 ? batch.places : [];
-    this.#coverage.noteRow(batch.failure, { planned, hit }, row);
+    const judged = needsAttention(row) ? 'failed' : 'passed';
+    const result = showsNothing(row) ? 'inconclusive' : judged;
+    this.#coverage.noteRow(batch.failure, { planned, hit }, result);
     const placed = this.#addPlaces(row, trial);
     this.#rows.get(failure.name)?.push(keepOutput(placed, run, { name, logs }));
     const isSettled = stopsAtFailedRow(this.#drill) && isNewFailure(markRow(placed, this.#drill));

@@ -81,7 +81,7 @@ function drill(program: Program, plan: DrillPlan) {
     const hits = locateHits(places, run.hitSites ?? []);
     const hit = hits.map(({ site }) => site);
     queue.noteRow(batch, hit);
-    coverage.noteRow(places, { planned, hit }, { result: 'passed' });
+    coverage.noteRow(places, { planned, hit }, 'passed');
     const place = hits[0] && describePlace(places, hits[0]).name;
     rows.push({ failure: places.failure, place, hit: run.hit });
   }

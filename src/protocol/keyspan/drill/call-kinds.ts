@@ -38,7 +38,7 @@ export const AWS_CALLS: readonly Kind[] = [
 const isOneOf = (kinds: readonly Kind[], name: string): boolean =>
   kinds.some((kind) => kind.test(name));
 
-/** Whether a call uses a key for cryptography, which is what a program mostly does in production. */
+/** Whether a call uses a key for cryptography, as most calls in production do. */
 export const usesCryptography = (name: string): boolean =>
   isOneOf([PKCS11_OPERATIONS, PKCS11_KEY_USES, ofKms(isCryptographic)], name);
 

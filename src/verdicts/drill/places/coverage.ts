@@ -2,9 +2,7 @@
 import type { FailureName } from '../../../protocol/keyspan/drill/drill.js';
 import { nameOwnCall } from '../call-names.js';
 import { FAILURES, isWantedCall, type Normal } from '../failures.js';
-import { needsAttention, showsNothing } from '../outcome.js';
 import type { DrillPlan } from '../plan.js';
-import type { DrillRow } from '../rows.js';
 import type { SiteGroup } from './grouping.js';
 import type { Hit } from './hits.js';
 import type { Places } from './places.js';
@@ -53,13 +51,6 @@ export interface CoverageReport {
 const RESULTS = ['failed', 'passed', 'inconclusive', 'not-reached'] as const;
 type Result = (typeof RESULTS)[number];
 
-/** Where a row's failure was, or was to be, injected. */
-export interface RowPlace {
-  readonly name: string;
-  /** whether the call with this number, among those with its name, can only have been here */
-  readonly isOnlyPlaceAt: (nth: number) => boolean;
-}
-
 /** The lists that `short-pages` leaves alone. */
 const OTHER_LISTS =
   /^(?:(?:s3|iam):List|ec2:Describe|logs:(?:Describe|(?:Filter|Get)LogEvents)|cloudtrail:Lookup)/;
@@ -85,11 +76,10 @@ export class Coverage {
   noteRow(
     places: Places,
     { planned, hit }: Readonly<Record<'planned' | 'hit', readonly KnownSite[]>>,
-    row: DrillRow,
+    result: Result,
   ): void {
-    const outcome = needsAttention(row) ? 'failed' : 'passed';
     for (const site of planned) this.#note(places, site, 'not-reached');
-    for (const site of hit) this.#note(places, site, showsNothing(row) ? 'inconclusive' : outcome);
+    for (const site of hit) this.#note(places, site, result);
   }
 
   /** Notes that a failure gets no more runs, because it has failed the drill. */

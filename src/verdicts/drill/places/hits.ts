@@ -1,8 +1,14 @@
 // Finds the places of the normal run that another run has hit. Pure.
 import type { Site } from '../../../protocol/keyspan/drill/drill-sites.js';
-import type { RowPlace } from './coverage.js';
 import type { Places } from './places.js';
 import type { KnownSite } from './sites.js';
+
+/** Where a row's failure was, or was to be, injected. */
+export interface RowPlace {
+  readonly name: string;
+  /** whether the call with this number, among those with its name, can only have been here */
+  readonly isOnlyPlaceAt: (nth: number) => boolean;
+}
 
 export interface Hit {
   readonly site: KnownSite;
