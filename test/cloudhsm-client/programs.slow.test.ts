@@ -15,7 +15,8 @@ import {
   uninstall,
   writeClient,
 } from '../../src/cloudhsm-client/install.js';
-import { digest, writeClientFile } from '../../src/cloudhsm-client/installed-files.js';
+import { digest } from '../../src/cloudhsm-client/installed-files.js';
+import { writeClientFile } from '../support/pkcs11/client-file.js';
 import { Layout, RECORD_FILE } from '../../src/cloudhsm-client/layout.js';
 import { KeyspanError } from '../../src/core/errors.js';
 import { provideArtifact } from '../../src/native-files/lookup.js';

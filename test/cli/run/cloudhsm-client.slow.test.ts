@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { writeClientFile } from '../../../src/cloudhsm-client/installed-files.js';
+import { writeClientFile } from '../../support/pkcs11/client-file.js';
 import { Layout } from '../../../src/cloudhsm-client/layout.js';
 import { linkIntoOpenSsl } from '../../../src/cloudhsm-client/openssl.js';
 import { EXIT } from '../../../src/terminal/output.js';

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { writeClientFile } from '../../../src/cloudhsm-client/installed-files.js';
+import { writeClientFile } from '../../support/pkcs11/client-file.js';
 import { provideArtifact } from '../../../src/native-files/lookup.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
