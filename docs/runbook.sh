@@ -176,5 +176,6 @@ sign
 
 say '13. Review the first cluster'
 use_first_cluster
+# On AWS: the review also asks for a CloudWatch alarm, and prints the command that creates it.
 as crypto-user orders collect evidence
 keyspan cluster review evidence --production --strict

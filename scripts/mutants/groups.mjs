@@ -277,6 +277,10 @@ export const GROUPS = [
   {
     name: 'review',
     files: ['src/verdicts/review/review.ts'],
-    tests: ['test/verdicts/review/verdict.test.ts', 'test/verdicts/review/review.test.ts'],
+    tests: [
+      'test/verdicts/review/verdict.test.ts',
+      'test/verdicts/review/review.test.ts',
+      'test/verdicts/review/alarms.test.ts',
+    ],
   },
 ];

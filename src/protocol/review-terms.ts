@@ -46,6 +46,8 @@ export const listClientSetUp = (cluster: string): string[] => [
 export const isUnchecked = ({ result, reason }: ReviewedRule): boolean =>
   reason !== undefined && result !== 'not applicable';
 
+export const failsStrict = (rule: ReviewedRule): boolean => isUnchecked(rule) && !rule.accepted;
+
 /** A rule may find thousands of keys. */
 export const FINDINGS_SHOWN_MAX = 10;
 

@@ -10,6 +10,7 @@ import {
   DELETE_TOKENS,
   describeMissing,
   explainKeyCollection,
+  failsStrict,
   FINDINGS_SHOWN_MAX,
   FIX_INSTRUCTIONS,
   formatShellSetUp,
@@ -229,7 +230,7 @@ function explainFailure(review: Review): string {
   if (review.inDoubt.length > 0) {
     reasons.push(`an unknown value may hide a finding (${review.inDoubt.join(', ')})`);
   }
-  if (review.strict && review.rules.some(isUnchecked)) {
+  if (review.strict && review.rules.some(failsStrict)) {
     reasons.push('--strict requires every rule to be checked');
   }
   if (failsForInput(review)) reasons.push('--strict allows no problem with the input');
@@ -291,7 +292,7 @@ export function formatJunit(review: Review): string {
     const findings = listOf(review, name);
     const text = formatFindings(findings);
     if (findings.some(({ fails }) => fails)) return { name, failure: { message: title, text } };
-    const failsUnchecked = review.strict ? isUnchecked(rule) : review.inDoubt.includes(name);
+    const failsUnchecked = review.strict ? failsStrict(rule) : review.inDoubt.includes(name);
     if (failsUnchecked) return { name, failure: { message: reason, text } };
     return result === 'passed' ? { name } : { name, skipped: reason, output: text || undefined };
   });

@@ -5,9 +5,9 @@ import { beforeAll, expect, test } from 'vitest';
 import { packageFile } from '../../src/core/package-file.js';
 import { awsProgram } from '../support/aws/aws-cli.js';
 import { keyspan } from '../support/daemon/command.js';
-import type { RunningCommand } from '../support/daemon/run-directory.js';
 import { pypiPackages } from '../support/programs/current-python.js';
 import { condaPackages, INSTALL_TIMEOUT_MS } from '../support/programs/installed-programs.js';
+import { startMoto } from '../support/programs/moto.js';
 import { OfflineShell } from '../support/programs/offline-shell.js';
 import { blocksByHeading, loadRecipes } from '../support/manual/recipes.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -29,14 +29,6 @@ function openAwsShell(): Promise<OfflineShell> {
   mkdirSync(join(programs, 'bin'));
   symlinkSync(awsProgram(), join(programs, 'bin/aws'));
   return openShell(programs);
-}
-
-async function startMoto(shell: OfflineShell): Promise<{ moto: RunningCommand; url: string }> {
-  const moto = shell.start('exec python -m moto.server -H 127.0.0.1 -p 0');
-  const address = /Running on (http:\/\/127\.0\.0\.1:\d+)/;
-  await expect.poll(() => moto.stdout, { timeout: 120_000 }).toMatch(address);
-  const [, url = ''] = address.exec(moto.stdout) ?? [];
-  return { moto, url };
 }
 
 test('with --per-service, KMS goes to Keyspan and the rest to moto', async () => {

@@ -6,6 +6,7 @@ import { packageFile } from '../../src/core/package-file.js';
 import { REVIEW_RULES } from '../../src/verdicts/review/review.js';
 import { formatReview } from '../../src/verdicts/review-report.js';
 import { OpensslAuthorities } from '../support/cryptography/openssl-authorities.js';
+import { alarm, withAlarms } from '../support/review/alarms.js';
 import {
   admin,
   BACKUP,
@@ -71,6 +72,7 @@ function certifyClient(): string {
 
 const EVIDENCE: Record<string, object> = {
   'not-activated': withCluster({ State: 'INITIALIZED' }),
+  'no-alarm': withAlarms(alarm({ MetricName: 'HsmState' })),
   'hsm-degraded': withCluster({
     SubnetMapping,
     Hsms: [...hsms('a', 'b'), { HsmId: 'hsm-2', State: 'DEGRADED', AvailabilityZone: 'r-1c' }],

@@ -1,5 +1,6 @@
 // The script that collects the evidence of a review from a real cluster. It needs only sh and
 // AWS's tools.
+import { EMULATED_SUBJECT } from '../../verdicts/review/alarms/alarm-rule.js';
 import { REGION_QUERY } from '../../verdicts/review/outputs.js';
 
 /**
@@ -74,12 +75,28 @@ else
   rm collected-trials.json
 fi`;
 
+/**
+ * A shell that reaches Keyspan may send CloudWatch's requests to the real AWS, so none is made for
+ * a cluster in Keyspan. A failure leaves no file, because no baseline can accept an unusable one.
+ */
+const ALARMS = `# Keyspan has no CloudWatch. A cluster's certificate shows whether it is in Keyspan.
+if ! describe --query 'Clusters[0].Certificates.ClusterCertificate' --output text |
+  sed '1d; /-----END/,$d' | base64 -d | LC_ALL=C grep -aqE '${EMULATED_SUBJECT.source}' &&
+  ! aws cloudwatch describe-alarms --output json > alarms.json
+then
+  rm alarms.json
+  echo 'The alarms will not be checked. Listing them needs cloudwatch:DescribeAlarms.' >&2
+fi`;
+
 /** It comes last, because it ends the script where a cluster or a login can show no more. */
 const HSM_OUTPUTS = `state=$(describe --query 'Clusters[0].[State, length(Hsms)]' --output text)
 case $state in *INITIALIZE* | CREATE_IN* | DELETE* | *[!0-9]0)
   echo "$cluster is not activated or has no HSMs, so there are no users to list." >&2
   exit 0 ;;
 esac
+
+${ALARMS}
+
 anonymous() { (unset CLOUDHSM_ROLE CLOUDHSM_PIN; cloudhsm-cli "$@" --cluster-id "$cluster"); }
 fail() { echo "cloudhsm-cli has failed; see $1." >&2; exit 1; }
 type=$(describe --query 'Clusters[0].HsmType' --output text)

@@ -21,6 +21,8 @@ export interface ReviewedRule {
   readonly reason?: string | undefined;
   /** what the result does not show. Unlike a reason, it never fails a review */
   readonly caveat?: string | undefined;
+  /** whether a baseline lets it go unchecked */
+  readonly accepted?: boolean | undefined;
 }
 
 /** A command may also begin with `CLI_PROMPT`, and its placeholders look like `"${NAME:?}"`. */

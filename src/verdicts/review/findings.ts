@@ -47,6 +47,8 @@ export const REPAIR_ORDER: readonly string[] = [
   // the copy should have all of the above
   'no-remote-backup',
   'stale-remote-backup',
+  // changes nothing in the cluster
+  'no-alarm',
 ];
 
 export interface FoundIssue extends Issue {

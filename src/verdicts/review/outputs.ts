@@ -16,6 +16,7 @@ import {
   type Infer,
   type Schema,
 } from '../../protocol/schema.js';
+import { metricAlarm } from './alarms/alarm.js';
 
 const word = text({ min: 0, max: 1_024 });
 const maybe = optional(word);
@@ -288,6 +289,7 @@ export const OUTPUTS = {
   keyStores: output('describe-custom-key-stores', 'CustomKeyStores', keyStore),
   trials: output('the trial of the KMS keys', 'KeyStoreTrials', trial),
   collectedTrials: output("the script's trial of the KMS keys", 'CollectedTrials', collectedTrial),
+  alarms: output('describe-alarms', 'MetricAlarms', metricAlarm),
   users: output('user list', 'users', user),
   quorums: output(
     'list-quorum-values',

@@ -1,6 +1,7 @@
 // `keyspan cluster review`: a pure function of what AWS's tools print about a cluster.
 import { KeyspanError } from '../../core/errors.js';
 import type { EvidenceFile, Review, ReviewedRule } from '../../protocol/cloudhsm/review.js';
+import { ALARM_RULES } from './alarms/alarm-rule.js';
 import { BACKUP_RULES } from './backup-rules.js';
 import { requireFittingCertificates } from './certificates/authorities.js';
 import { CLUSTER_RULES } from './cluster-rules.js';
@@ -16,7 +17,7 @@ import { unlessActive, unlessRunning, type Issue, type ReviewRule } from './rule
 import { STORE_RULES } from './store-rules.js';
 import { summarize } from './summary.js';
 import { USER_RULES } from './user-rules.js';
-import { isUnchecked } from '../../protocol/review-terms.js';
+import { failsStrict } from '../../protocol/review-terms.js';
 
 /** Reports and baselines contain these ids, so they must not change. */
 export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
@@ -27,6 +28,7 @@ export const REVIEW_RULES: Readonly<Record<string, ReviewRule>> = {
   ...USER_RULES,
   ...MTLS_RULES,
   ...KEY_RULES,
+  ...ALARM_RULES,
 };
 
 const NEEDED = ['clusters', 'backups', 'users', 'quorums'] as const;
@@ -141,12 +143,15 @@ export async function reviewCluster(plan: ReviewPlan): Promise<Review> {
   for (const [id, rule] of Object.entries(REVIEW_RULES)) {
     const { issues, result, reason, isInDoubt } = await apply(rule, given);
     const caveat = result === 'not applicable' ? undefined : rule.caveat?.(given);
-    rules.push({ id, title: rule.title, expectation: rule.expectation, result, reason, caveat });
-    if (isInDoubt && (production || rule.kind === 'fault' || rule.hasFaults)) inDoubt.push(id);
+    const { title, expectation } = rule;
+    const isAccepted = rule.acceptsUnchecked && accepted?.has(id);
+    rules.push({ id, title, expectation, result, reason, caveat, accepted: isAccepted });
+    const mayFail = production || rule.kind === 'fault' || rule.hasFaults;
+    if (isInDoubt && mayFail && !isAccepted) inDoubt.push(id);
     for (const issue of issues) found.push({ ...issue, id, rule });
   }
   const findings = listFindings(given, found, { production, accepted });
-  const isTooPartial = strict && (rules.some(isUnchecked) || evidence.problems.length > 0);
+  const isTooPartial = strict && (rules.some(failsStrict) || evidence.problems.length > 0);
   const missing = listMissing(given, rules, { production });
   const isSufficient = missing.length === 0 && inDoubt.length === 0 && !isTooPartial;
   return {

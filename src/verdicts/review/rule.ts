@@ -16,6 +16,8 @@ export interface ReviewRule {
   readonly kind: 'fault' | 'advice';
   /** whether a rule that gives advice can also find a fault */
   readonly hasFaults?: boolean;
+  /** whether a baseline that accepts its finding also accepts that it was not checked */
+  readonly acceptsUnchecked?: boolean;
   /** its short name in JSON and JUnit reports */
   readonly title: string;
   /** the title of its findings */

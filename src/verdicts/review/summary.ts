@@ -2,6 +2,7 @@
 import { tryOr } from '../../core/fallback.js';
 import { formatName } from '../../core/x509.js';
 import { count } from '../analysis/record-text.js';
+import { unlessMonitorable } from './alarms/alarm-rule.js';
 import {
   countByZone,
   DAY_MS,
@@ -65,6 +66,7 @@ export function summarize(given: Case): Record<string, string> {
   const describeBackups = (all: ReturnType<typeof listOwn>): string | undefined =>
     join(all.slice(0, 1).map(nameBackup));
   const keys = evidence.find('keys');
+  const monitoring = unlessMonitorable(given);
   const entries = {
     cluster: [ClusterId, HsmType, State].filter(Boolean).join(', '),
     'as of': formatTime(atMs),
@@ -88,6 +90,7 @@ export function summarize(given: Case): Record<string, string> {
     'latest backup': backups && describeBackups(listOwn(backups, ClusterId)),
     'remote copy': describeCopy(given),
     keys: keys && `${keys.length} listed; other crypto-users may have more`,
+    ...(monitoring && { monitoring }),
   };
   return Object.fromEntries(
     Object.entries(entries).map(([name, value]) => [name, value ?? 'unknown']),

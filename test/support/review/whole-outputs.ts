@@ -1,4 +1,5 @@
 // Every output about a sound cluster with a connected key store, as a base for changes.
+import { alarm, withAlarms } from './alarms.js';
 import { admin, BACKUP, cli, CLUSTER, ID, NOW } from './saved-outputs.js';
 import { CA, OpensslAuthorities } from '../cryptography/openssl-authorities.js';
 
@@ -84,6 +85,7 @@ export const createWholeOutputs = () => ({
       },
     ],
   },
+  ...withAlarms(alarm()),
   users: cli({
     users: [
       admin('admin'),

@@ -8,8 +8,8 @@ import { Obstacle, type Plan } from './plan.js';
 /** `key list` shows ten keys by default, and a cluster can have this many. */
 export const LIST_ALL_KEYS = 'key list --verbose --max-items 16666';
 
-/** An output that one command prints. */
-type Lookup = Exclude<OutputName, 'collectedTrials'>;
+/** An output that one command prints, and that a remedy may need. */
+type Lookup = Exclude<OutputName, 'collectedTrials' | 'alarms'>;
 
 /** The outputs that the review lacks, and on which some remedy depends. */
 function listMissing({ given }: Plan): Lookup[] {
