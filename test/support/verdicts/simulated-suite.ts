@@ -52,6 +52,7 @@ async function runSuite(suite: Suite, request, chosen: readonly string[] | undef
       findRepeatable: findName,
       findHookPhase: () => (isInHook ? 'set-up' : undefined),
       listAttempts: () => [],
+      plain: { list: () => [] },
       hasSeenAny: true,
     },
     claim: () => true,

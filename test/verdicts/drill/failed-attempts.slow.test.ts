@@ -14,8 +14,7 @@ test("a drill sees the failed attempts through the guide's hooks", MANY_STEPS, a
   const folder = temporaryDirectory();
   const [hooks] = /^import .* from 'node:test';$[^`]+/m.exec(GUIDE) ?? [''];
   const source = `import { test } from 'node:test';
-    import { connectKeyspan } from 'keyspan/testing';
-    ${hooks.replace('await startKeyspan', 'await connectKeyspan')} ${RETRIED_TESTS}`;
+    ${hooks} ${RETRIED_TESTS}`;
   const library = packageFile('dist/library/testing.mjs');
   writeFileSync(join(folder, 'a.test.mjs'), source.replaceAll('keyspan/testing', library));
 

@@ -31,6 +31,7 @@ const PARTS = {
     findRepeatable: () => undefined,
     findHookPhase: () => undefined,
     listAttempts: () => [],
+    plain: { list: () => [] },
     hasSeenAny: false,
   },
   claim: () => true,

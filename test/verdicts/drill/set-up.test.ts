@@ -77,7 +77,12 @@ function isHitByOutage(later: string, { phase, includesSetUp = false }): boolean
   using run = new DrillRun(
     { name, ms: 60_000, targets: [{ call: first, nth: 1 }] },
     {
-      tests: { ...tests, findHookPhase: () => phase, listAttempts: () => [] },
+      tests: {
+        ...tests,
+        findHookPhase: () => phase,
+        listAttempts: () => [],
+        plain: { list: () => [] },
+      },
       includesSetUp,
       claim: () => true,
       findKms: () => undefined,
