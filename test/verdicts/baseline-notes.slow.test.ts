@@ -21,17 +21,37 @@ interface Entry {
 test.for([
   ['check', 'findings', (options: string) => judge(`check ${options}`, GRANT)],
   ['report', 'findings', (options: string) => judge('run', `${GRANT}; keyspan report ${options}`)],
-  ['drill', 'rows', (options: string) => judge(`drill --only kms-throttles ${options}`, ENCRYPT)],
+  ['drill', 'rows', (options: string) => judge(`drill ${options}`, ENCRYPT)],
   ['cluster review', 'findings', review],
-] as const)('%s keeps the note of an entry that still exists', async ([, list, run]) => {
+] as const)('%s keeps the note of an entry that still exists', async ([name, list, run]) => {
   const path = join(temporaryDirectory(), 'baseline.json');
   const read = () => JSON.parse(readFileSync(path, 'utf8')) as Record<typeof list, Entry[]>;
   await run(`--report ${path}`);
   const saved = read();
   const [first, ...others] = saved[list];
   const another = { subject: 'another', stableSubject: 'another', failure: 'another' };
-  const entries = [{ ...first, ...another, note: 'gone' }, { ...first, note: 'ours' }, ...others];
+  // this review has unchecked rules, so it cannot know that a finding is gone
+  const gone = name === 'cluster review' ? [] : [{ ...first, ...another, note: 'gone' }];
+  const entries = [...gone, { ...first, note: 'ours' }, ...others];
   writeFileSync(path, JSON.stringify({ ...saved, [list]: entries }));
   await run(`--baseline ${path} --report ${path}`);
   expect(read()[list].map(({ note }) => note)).toEqual(['ours', ...others.map(() => undefined)]);
+});
+
+const LOST = { subject: 'other', stableSubject: 'other', failure: 'hsm-dies', note: 'ours' };
+
+test.for([
+  ['check', 'its command fails', 'findings', GRANT, 'exit 3'],
+  ['check', 'it sees no call', 'findings', GRANT, 'true'],
+  ['drill --only kms-throttles', 'its normal run fails', 'rows', ENCRYPT, 'exit 3'],
+  ['drill --only kms-throttles', 'it leaves out that failure', 'rows', ENCRYPT, ENCRYPT],
+] as const)('%s keeps a baseline with notes if %s', async ([words, , list, first, second]) => {
+  const path = join(temporaryDirectory(), 'baseline.json');
+  await judge(`${words} --report ${path}`, first);
+  const saved = JSON.parse(readFileSync(path, 'utf8')) as Record<typeof list, Entry[]>;
+  const text = JSON.stringify({ ...saved, [list]: [{ ...saved[list][0], ...LOST }] });
+  writeFileSync(path, text);
+  const { code, stderr } = await judge(`${words} --baseline ${path} --report ${path}`, second);
+  expect(readFileSync(path, 'utf8')).toBe(text);
+  expect([code > 0, stderr]).toEqual([true, expect.stringContaining('was not renewed')]);
 });

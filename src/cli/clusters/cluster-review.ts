@@ -8,6 +8,7 @@ import { readInputFile } from '../../core/text/input-file.js';
 import { readCertificatesPem } from '../../core/text/input-keys.js';
 import { line } from '../../core/text/printable-text.js';
 import { callLongRunning, callOperator } from '../../installation/operator-client.js';
+import { isUnchecked } from '../../protocol/review-terms.js';
 import { anything, list, oneOf, open, optional, text } from '../../protocol/schema.js';
 import { reviewCluster, type ReviewPlan } from '../../verdicts/review/review.js';
 import type { NamedCertificates } from '../../verdicts/review/case.js';
@@ -84,8 +85,9 @@ export async function review(options: ReviewOptions): Promise<number> {
   const formatted = formatReview(result, { all: options.all, steps: options.steps, home, isPiped });
   printResult(options, result, formatted);
   addTextToJobSummary('Cluster review', formatted);
-  if (report !== undefined) writeReport(report, result);
   if (junit !== undefined) writeOutputFile(junit, formatJunit(result));
+  const isComplete = !result.rules.some(isUnchecked);
+  if (report !== undefined) writeReport(report, result, { isComplete });
   return result.passed ? EXIT.ok : EXIT.failed;
 }
 

@@ -96,8 +96,9 @@ export async function writeReports(
   const { formatJunit } = await import('./report-junit.js');
   const { formatReport } = await import('./report-text.js');
   addTextToJobSummary('Check', formatReport(verdict, []));
-  if (plan.report !== undefined) writeReport(plan.report, report);
   if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(verdict, ended));
+  const isComplete = ended.code === 0 && report.calls + report.requests > 0;
+  if (plan.report !== undefined) writeReport(plan.report, report, { isComplete });
 }
 
 async function printReport(

@@ -35,8 +35,17 @@ export async function runDrill(run: RunPlan, plan: DrillPlan): Promise<ExitStatu
   // the files come first, because a signal may have ended the reader of the output too
   try {
     addTextToJobSummary('Drill', formatReport(report, plan));
-    if (plan.report !== undefined) writeReport(plan.report, toSavedReport(report));
     if (plan.junit !== undefined) writeOutputFile(plan.junit, formatJunit(report));
+    const { stopped, interrupted, partial } = report;
+    const isComplete = !(
+      stopped ??
+      interrupted ??
+      partial ??
+      plan.only ??
+      plan.calls ??
+      plan.places
+    );
+    if (plan.report !== undefined) writeReport(plan.report, toSavedReport(report), { isComplete });
   } finally {
     print(formatReport(report, plan));
   }

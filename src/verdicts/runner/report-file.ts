@@ -46,8 +46,27 @@ export function clearReports(
   for (const path of given) requireReplaceableOutput(path);
 }
 
-export const writeReport = (path: string, report: object): void =>
+const countNotes = (json: unknown): number => JSON.stringify(json).split('"note":').length - 1;
+
+/**
+ * @param isComplete false if an entry may be missing only because the verdict did not get to it
+ * @throws FileError; KeyspanError KeyspanRefused if that would cost the baseline a note
+ */
+export function writeReport(path: string, report: object, { isComplete = true } = {}): void {
+  // `clearReports` has emptied every file but the baseline
+  const isFile = !isComplete && findOutput(path).kind === 'file';
+  const saved = isFile && tryOr(() => readJson(path), false);
+  if (countNotes(saved) > countNotes(report)) {
+    const message =
+      `${printable(path)} was not renewed, because this incomplete result lacks entries that ` +
+      'have a note. Renew it from a complete result, or delete those entries.';
+    throw new KeyspanError('KeyspanRefused', message);
+  }
   writeOutputFile(path, `${JSON.stringify(report, null, 2)}\n`);
+}
+
+const readJson = (path: string): unknown =>
+  readInputFile(path, LIMITS.p11_check_baseline_max_bytes, decodeJson);
 
 /** @throws KeyspanError KeyspanUsage, or FileError or InputError if the file cannot be read */
 export function readReport<T>(
@@ -55,10 +74,9 @@ export function readReport<T>(
   schema: Schema<T>,
   of: 'check' | 'drill' | 'review',
 ): T {
-  const json = readInputFile(path, LIMITS.p11_check_baseline_max_bytes, decodeJson);
   const toError = (reason: string): Error =>
     new KeyspanError('KeyspanUsage', `${printable(path)} is not a report of a ${of}: ${reason}`);
-  return validate(schema, json, toError);
+  return validate(schema, readJson(path), toError);
 }
 
 /**
