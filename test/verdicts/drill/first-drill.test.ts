@@ -51,7 +51,10 @@ test('a stop changes no outcome, and no place that it leaves out has passed', as
     expect(passed && coverage.untried.length > 0).toBe(false);
     const passes = judged.filter(({ result }) => result === 'passed');
     const hit = passes.flatMap(({ place, places }) => places ?? [place]);
-    expect(coverage.tallies.get('response-lost')).toEqual({ passed: hit.length, total: 6 });
+    expect(coverage.tallies.get('response-lost')).toEqual({
+      passed: hit.length,
+      total: 6 - coverage.untried.length,
+    });
   });
   await fc.assert(property, { seed: SEED, numRuns: 40 });
 });

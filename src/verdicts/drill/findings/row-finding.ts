@@ -161,7 +161,8 @@ function explainInjection(row: DrillRow, fired: FiredFailure, layout: Layout): s
   const place = program === undefined ? '' : ` in ${program}`;
   return [
     `${formatCall(row)} ${describeOutcome(fired)}${place}.`,
-    ...(layout === 'full' ? [formatLaterCalls(row)] : []),
+    // after a failed attempt, the calls are those of the runner's retry
+    ...(layout === 'full' && !row.failedAttempt ? [formatLaterCalls(row)] : []),
     ...explainRecovery(row),
   ];
 }

@@ -43,7 +43,7 @@ export interface CoverageReport {
     readonly hasUnknownProcesses?: true | undefined;
   };
   readonly untried: readonly UntriedPlace[];
-  /** how many places each failure has, and how many passed. Saved reports do not have it */
+  /** how many places of each failure had a run, and passed. Saved reports do not have it */
   readonly tallies?: ReadonlyMap<FailureName, { passed: number; total: number }> | undefined;
 }
 
@@ -126,7 +126,7 @@ export class Coverage {
     const tallies = new Map<FailureName, { passed: number; total: number }>();
     for (const { places, result } of results) {
       const tally = tallies.getOrInsert(places.failure, { passed: 0, total: 0 });
-      tally.total += 1;
+      if (RESULTS.some((judged) => judged === result)) tally.total += 1;
       if (result === 'passed') tally.passed += 1;
     }
     const tried = results.length - missed.length;
