@@ -18,6 +18,7 @@ import type { ObjectIds, ObjectPlan } from './object-plans.js';
 import { UserObjects, type MayDestroy, type ObjectChange, type Prepare } from './user-objects.js';
 import { USER_PURPOSE } from '../keys/key-ledger.js';
 import { Capacity } from './capacity.js';
+import { deletedInDestination } from './lost-key-transfer.js';
 
 interface LeaderObjectsOptions extends ClusterState {
   readonly replicator: Replicator;
@@ -143,11 +144,9 @@ export class LeaderObjects extends UserObjects<LeaderObjectsOptions> {
     const { ledger, replicator } = this.options;
     await ledger.refresh();
     const state = ledger.get(id)?.state;
-    // already here; repair copies it to any HSMs that lack it
+    // another request has just copied it
     if (state === 'live') return;
-    if (state !== undefined) {
-      throw new KeyspanError('KeyspanRefused', 'The key was deleted in the destination cluster');
-    }
+    if (state !== undefined) throw deletedInDestination();
     this.options.requireWritable();
     const prepared = await replicator.importKey(id, made, purpose, call);
     await this.#admit(prepared, purpose);
