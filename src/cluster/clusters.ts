@@ -23,6 +23,7 @@ export interface ClustersOptions extends Pick<
   | 'log'
   | 'faults'
   | 'openBackup'
+  | 'materialUses'
   | 'syncMs'
   | 'host'
   | 'steady'

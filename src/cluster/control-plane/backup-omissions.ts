@@ -6,13 +6,13 @@ import { diagnoseMaterial, isInService } from '../keys/key-diagnosis.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
 
-/** @returns why the omitted keys may still exist; undefined if all of them are lost */
+/** @returns why the omitted keys may still exist; undefined if all are lost or given up */
 export async function doubtLoss(
   cluster: RunningCluster,
   omitted: readonly HsmKeyId[],
 ): Promise<string | undefined> {
   const areLost = (): boolean =>
-    omitted.every((key) => diagnoseMaterial(cluster, key) === 'material-lost');
+    cluster.omitGivenUp(omitted).every((key) => diagnoseMaterial(cluster, key) === 'material-lost');
   // the loss may be newer than the last round of repairs
   if (!areLost() && cluster.members.every(isInService)) await cluster.check(true);
   if (areLost()) return undefined;
@@ -25,11 +25,18 @@ export async function doubtLoss(
   return `${doubt}. Run \`${revival.command}\``;
 }
 
+/** Which keys a backup that someone has asked for may lack. */
+export interface Omissions {
+  readonly skipLost: boolean;
+  /** whether it must even have material that is given up, because a rollback deletes the rest */
+  readonly needsGivenUp?: boolean;
+}
+
 /** @returns why a backup that someone has asked for is refused; undefined if it is not */
 export async function objectToOmissions(
   cluster: RunningCluster,
   omitted: readonly HsmKeyId[],
-  { skipLost }: { readonly skipLost: boolean },
+  { skipLost, needsGivenUp }: Omissions,
 ): Promise<string | undefined> {
   if (omitted.length === 0) return undefined;
   const doubt = await doubtLoss(cluster, omitted);
@@ -41,8 +48,12 @@ export async function objectToOmissions(
   if (describeLost(omitted, cluster.ledger.all()).some(({ kind }) => kind === 'token')) {
     return `no HSM has the label and PINs of one of its tokens. ${check} shows what to do`;
   }
-  if (skipLost) return undefined;
+  const wanted = cluster.omitGivenUp(omitted);
+  if (wanted.length === 0 && needsGivenUp) {
+    return 'no active HSM has the material of a KMS key that is pending deletion';
+  }
+  if (skipLost || wanted.length === 0) return undefined;
   const backUp = inlineSh`keyspan backup create --cluster ${cluster.id} --skip-lost`;
-  const loss = `it has lost ${omitted.length} of its keys, as ${check} shows`;
+  const loss = `it has lost ${wanted.length} of its keys, as ${check} shows`;
   return `${loss}. Back up the others with ${backUp}`;
 }

@@ -9,10 +9,9 @@ import {
   type BackupEnd,
   type BackupRecord,
 } from '../backups/backup-record.js';
-import { isInService } from '../keys/key-diagnosis.js';
 import type { Member } from '../records/member.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { askForLost, isBackupOf } from './backup-questions.js';
+import { listLastCopies } from './last-copies.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
 import { findObstacle, listRestoreSources } from '../backups/backup-rules.js';
 
@@ -39,9 +38,12 @@ export class BackupPurge {
     if (this.#mayStoreBeOld()) return;
     const { backups } = this.#options;
     const maxKept = LIMITS.backups_per_cluster_max - 1;
-    const lastCopies = await this.#listAllLastCopies();
+    const listOwn = (): BackupRecord[] =>
+      backups.present().filter((record) => record.cluster === cluster);
+    if (listOwn().length <= maxKept) return;
+    const lastCopies = await listLastCopies(cluster, this.#options);
     const select = (): BackupRecord[] => {
-      const own = backups.present().filter((record) => record.cluster === cluster);
+      const own = listOwn();
       const needed = [...this.#listSources(), ...lastCopies, ...listPossiblyLatest(cluster, own)];
       return excess(own, maxKept, new Set(needed));
     };
@@ -71,23 +73,13 @@ export class BackupPurge {
     return clusters().flatMap(({ record }) => listRestoreSources(record, steady() + aheadMs));
   }
 
-  /** The backups that may hold a key that KMS's own clusters have lost. */
-  async #listAllLastCopies(): Promise<BackupId[]> {
+  /** Searches only the clusters of these backups, because reading a backup is slow. */
+  async #listLastCopies(candidates: readonly BackupRecord[]): Promise<BackupId[]> {
     const lastCopies: BackupId[] = [];
-    for (const cluster of this.#options.clusters().filter(({ holdsKmsKeys }) => holdsKmsKeys)) {
-      lastCopies.push(...(await this.#listLastCopies(cluster)));
+    for (const id of new Set(candidates.map(({ cluster }) => cluster))) {
+      lastCopies.push(...(await listLastCopies(id, this.#options)));
     }
     return lastCopies;
-  }
-
-  async #listLastCopies(cluster: RunningCluster): Promise<BackupId[]> {
-    const { search } = this.#options;
-    // without an HSM in service, any key may be lost
-    if (!cluster.members.some(isInService)) {
-      return search.list(isBackupOf(cluster)).map(({ id }) => id);
-    }
-    const { holders, unreadable } = await search.search(askForLost(cluster));
-    return [...holders.map(({ id }) => id), ...unreadable];
   }
 
   /**
@@ -127,21 +119,24 @@ export class BackupPurge {
     const { clusters, simulated } = this.#options;
     if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
     const overdue = this.listEnds(candidates).filter(({ atMs }) => atMs <= simulated() + aheadMs);
-    if (overdue.length === 0) return [];
-    const needed = new Set([...this.#listSources(aheadMs), ...(await this.#listAllLastCopies())]);
-    return overdue.map(({ record }) => record).filter(({ id }) => !needed.has(id));
+    const records = overdue.map(({ record }) => record);
+    const lastCopies = await this.#listLastCopies(records);
+    const needed = new Set([...this.#listSources(aheadMs), ...lastCopies]);
+    return records.filter(({ id }) => !needed.has(id));
   }
 
   async removeExpired(): Promise<void> {
     if (this.#mayStoreBeOld()) return;
     const { backups, simulated, rewound, log } = this.#options;
-    const lastCopies = await this.#listAllLastCopies();
-    const select = (): BackupRecord[] => {
+    const listExpired = (): BackupRecord[] =>
+      expired(backups.all(), simulated(), this.#getRetentionDays, rewound());
+    const candidates = listExpired();
+    const lastCopies = await this.#listLastCopies(candidates);
+    const select = (among = listExpired()): BackupRecord[] => {
       const needed = new Set([...this.#listSources(), ...lastCopies]);
-      const overdue = expired(backups.all(), simulated(), this.#getRetentionDays, rewound());
-      return overdue.filter(({ id }) => !needed.has(id));
+      return among.filter(({ id }) => !needed.has(id));
     };
-    for (const { id } of select()) {
+    for (const { id } of select(candidates)) {
       try {
         await this.#removeIfSelected(id, select);
       } catch (error) {

@@ -9,20 +9,17 @@ import {
 } from '../backups/backup-record.js';
 import { findGains } from '../backups/backup-gains.js';
 import type { BackupDetails } from '../../protocol/keyspan/backup-actions.js';
-import type { BackupSearch } from '../backups/backup-search.js';
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
+import { keepsGivenUp, type LastCopiesOptions } from './last-copies.js';
 import { refused } from './refusals.js';
 import { withBackup } from './source-backup.js';
 import type { SlowStep } from '../../core/tasks/required-waits.js';
 import { findChanges } from '../backups/backup-changes.js';
 
-export interface BackupRequestsOptions extends SimulatedTime {
+export interface BackupRequestsOptions extends SimulatedTime, LastCopiesOptions {
   readonly backups: Backups;
-  readonly search: BackupSearch;
-  /** the existing clusters */
-  readonly clusters: () => readonly RunningCluster[];
   /** scales the durations that AWS's steps take */
   readonly timeScale: number;
 }
@@ -93,8 +90,14 @@ export class BackupRequests {
    * restored from it
    */
   delete({ id }: BackupRecord): Promise<BackupRecord> {
-    return this.#change(id, (record) => {
+    return this.#change(id, async (record) => {
       this.#requireState(record, 'READY');
+      if (await keepsGivenUp(record, this.#options)) {
+        throw refused(
+          `Backup '${id}' cannot be deleted yet: it is the newest with the material of a KMS key ` +
+            'whose deletion can still be cancelled, and no active HSM has that material.',
+        );
+      }
       const needing = this.#clusterNeeding(record);
       if (needing) {
         const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
@@ -150,12 +153,12 @@ export class BackupRequests {
   /** @param decide checks the backup's present record, and returns the fields to replace */
   #change(
     id: BackupId,
-    decide: (record: BackupRecord) => Partial<BackupRecord>,
+    decide: (record: BackupRecord) => Partial<BackupRecord> | Promise<Partial<BackupRecord>>,
   ): Promise<BackupRecord> {
     const { backups } = this.#options;
-    return withBackup(backups, id, (record) => {
-      const fields = decide(record);
-      return backups.change(id, (now) => ({ ...now, ...fields }));
+    return withBackup(backups, id, async (record) => {
+      const fields = await decide(record);
+      return await backups.change(id, (now) => ({ ...now, ...fields }));
     });
   }
 

@@ -98,7 +98,7 @@ async function backUp(
   if (cluster.members.length === 0) return cluster.record.restoreFrom ?? undefined;
   requireHsm(cluster);
   try {
-    return (await jobs.create(cluster)).record.id;
+    return (await jobs.create(cluster, { skipLost: false, needsGivenUp: true })).record.id;
   } catch (error) {
     throw isKeyspanError(error) ? notChanged(cluster, error) : error;
   }

@@ -43,6 +43,8 @@ export interface MembershipOptions extends ClusterState {
     join?: HsmRecord;
     leave?: HsmId;
   }) => void;
+  /** see `RunningCluster` */
+  readonly omitGivenUp: (keys: readonly HsmKeyId[]) => HsmKeyId[];
   /** called when an HSM joins or leaves a cluster that has other HSMs */
   readonly membersChanged: () => void;
 }
@@ -296,10 +298,13 @@ export class Membership {
       const sound = await this.#repairTokens(staying);
       // an HSM that is out of service takes no working copy with it, so only active ones count
       const counted = member.channel ? staying : staying.filter(({ channel }) => channel);
-      await this.#proveAllHeld(counted, sound);
+      const short = await this.#listUnderReplicated(counted, sound);
+      this.#requireGivenUp(short);
       await tokens.requireUsersOn(sound, member);
       users.requirePoliciesOn(sound, member);
       await step?.('leave.proved');
+      // a deletion may have been cancelled meanwhile, or an HSM with the key may be back
+      this.#requireGivenUp(short);
       await change();
     });
   }
@@ -326,11 +331,11 @@ export class Membership {
   }
 
   /**
-   * Proves that the remaining HSMs hold all live keys, except those that are lost already. Keys
-   * created from now on need no check, because the departing HSM does not count towards their
-   * availability.
+   * Lists the live keys of which the remaining HSMs prove too few copies, except those that are
+   * lost already. Keys created from now on need no check, because the departing HSM does not count
+   * towards their availability.
    */
-  async #proveAllHeld(staying: readonly Member[], sound: readonly Member[]): Promise<void> {
+  async #listUnderReplicated(staying: readonly Member[], sound: readonly Member[]): Promise<HsmKeyId[]> {
     const { copier, ledger, record, members } = this.#options;
     await ledger.refresh();
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';
@@ -341,9 +346,14 @@ export class Membership {
     const underReplicated = findUnderReplicatedKeys(keys, hsms, record().availability).filter(
       isLive,
     );
-    if (underReplicated.length === 0) return;
+    if (underReplicated.length === 0) return [];
     const lost = await examineForLost(members(), copier);
-    const short = underReplicated.filter((key) => !lost.has(key)).length;
+    return underReplicated.filter((key) => !lost.has(key));
+  }
+
+  #requireGivenUp(underReplicated: readonly HsmKeyId[]): void {
+    const { members, omitGivenUp } = this.#options;
+    const short = omitGivenUp(underReplicated).length;
     if (short === 0) return;
     const absent = members().flatMap(({ id, channel }) => (channel ? [] : id));
     const advice = absent.length > 0 ? `Start ${absent.join(', ')}` : 'Run keyspan cluster check';

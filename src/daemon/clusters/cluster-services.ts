@@ -6,6 +6,7 @@ import { BackupRequests } from '../../cluster/control-plane/backup-requests.js';
 import { Backups } from '../../cluster/backups/backups.js';
 import { Clusters, type ClustersOptions } from '../../cluster/clusters.js';
 import { ControlPlane } from '../../cluster/control-plane/control-plane.js';
+import { MaterialUses } from '../../cluster/keys/material-uses.js';
 import { createCluster } from '../../cluster/records/new-cluster.js';
 import { freeEni, isSameEni, type Block } from '../../cluster/records/eni-addresses.js';
 import type { Reservations } from '../../cluster/records/address-reservations.js';
@@ -52,6 +53,7 @@ export interface ClusterServices {
   readonly search: BackupSearch;
   readonly recovery: Recovery;
   readonly jobs: BackupJobs;
+  readonly materialUses: MaterialUses;
 }
 
 /**
@@ -73,6 +75,7 @@ export async function openClusterServices(
   const networks = cleanup.use(new LazyNetworks({ store, plain: subnets, block }));
   const backups = cleanup.use(await Backups.open({ home, store, secrets, sealer, ...time }));
   const search = new BackupSearch(backups, time);
+  const materialUses = new MaterialUses();
   const wanted: { jobs?: BackupJobs } = {};
   await requireRelated(store, config.regions);
   const clusters = cleanup.use(
@@ -90,6 +93,7 @@ export async function openClusterServices(
       waits: options.waits,
       changed: options.changed,
       repaired: options.repaired,
+      materialUses,
       openBackup: (id) => backups.read(id),
       membersChanged: (id) => wanted.jobs?.request(id),
     }),
@@ -97,9 +101,8 @@ export async function openClusterServices(
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
   await placeClusters(clusters, addresses, options);
   const all = (): readonly RunningCluster[] => clusters.all;
-  const jobs = cleanup.use(
-    new BackupJobs({ backups, search, store, secrets, ...time, timeScale, log, clusters: all }),
-  );
+  const forBackups = { backups, search, materialUses, ...time, timeScale };
+  const jobs = cleanup.use(new BackupJobs({ ...forBackups, store, secrets, log, clusters: all }));
   wanted.jobs = jobs;
   const control = cleanup.use(
     new ControlPlane({
@@ -121,12 +124,13 @@ export async function openClusterServices(
     }),
   );
   const present = (): readonly RunningCluster[] => control.present();
-  const requests = new BackupRequests({ backups, search, ...time, timeScale, clusters: present });
+  const requests = new BackupRequests({ ...forBackups, clusters: present });
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
   const recovery = createRecovery({ home, store, secrets, clusters, backups, search, jobs });
   const services = { clusters, control, networks, backups: requests, search, recovery, jobs };
-  return { ...services, block, isNewCopy: config.isCopy === true || addresses.hasMoved };
+  const isNewCopy = config.isCopy === true || addresses.hasMoved;
+  return { ...services, materialUses, block, isNewCopy };
 }
 
 interface Addresses {

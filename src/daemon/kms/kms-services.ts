@@ -142,6 +142,15 @@ export async function openKmsServices(
     listClusterSteps: (id) => hsms.control.listSlowSteps((cluster) => cluster.id === id),
   });
   const { clusters, isNewCopy } = hsms;
+  const { inventory } = served.kms;
+  hsms.materialUses.follow((isWanted) =>
+    inventory
+      .findOwners(inventory.findMaterials(({ hsmKey }) => isWanted(hsmKey)))
+      .map(({ key, materials }) => ({
+        state: key.state,
+        hsmKeys: materials.map(({ hsmKey }) => hsmKey),
+      })),
+  );
   const s3 = context.cleanup.use(new S3Service(context, { ...served, clusters, isNewCopy }));
   return { ...served, s3, completions: context.cleanup.use(await Completions.open(context)) };
 }

@@ -3,12 +3,13 @@ import type { AffectedKey } from '../../aws/kms/keys/key-inventory.js';
 import type { HeldMaterial } from '../../aws/kms/keys/materials.js';
 import type { Kms } from '../../aws/kms/kms.js';
 import type { StoredKeyStore } from '../../aws/kms/records/key-store-records.js';
-import { isPendingDeletion, type StoredKey } from '../../aws/kms/records/records.js';
+import type { StoredKey } from '../../aws/kms/records/records.js';
 import type { BackupSearch } from '../../cluster/backups/backup-search.js';
 import { diagnoseKey, isInService, type ClusterCause } from '../../cluster/keys/key-diagnosis.js';
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Call } from '../../core/call.js';
 import { isKeyStoreId } from '../../core/ids.js';
+import { isGivenUp } from '../../protocol/keyspan/given-up.js';
 import type { KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import {
@@ -151,7 +152,7 @@ export function listKeyTroubles(parts: DiagnosisParts): KeyTrouble[] {
   const own = control.present().filter(({ holdsKmsKeys }) => holdsKmsKeys);
   const stores = kms.listKeyStores().filter(({ connection }) => connection === 'CONNECTED');
   const findWanted = (materials: readonly HeldMaterial[]): AffectedKey[] =>
-    kms.inventory.findOwners(materials).filter(({ key }) => !isPendingDeletion(key));
+    kms.inventory.findOwners(materials).filter(({ key }) => !isGivenUp(key.state));
   return [...own, ...stores].flatMap(({ id }) => {
     const ofVault = diagnoseVault(parts, id);
     const backing = findBacking(parts, id);
@@ -207,7 +208,7 @@ export function nameLostKeys(kms: DiagnosedKms | undefined, lost: readonly LostK
       const materials = owner.materials.filter(({ hsmKey }) => hsmKey === entry.key);
       return materials.length > 0 ? { ...owner, materials } : [];
     });
-    const doomed = own.map(({ key }) => key).filter(isPendingDeletion);
+    const doomed = own.map(({ key }) => key).filter(({ state }) => isGivenUp(state));
     const isOldVersion = own.length > 0 && own.every(areOldVersions);
     return {
       ...entry,

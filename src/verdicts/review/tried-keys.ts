@@ -1,4 +1,5 @@
 // A key store's KMS keys, as the trials in the evidence list them.
+import { isGivenUp } from '../../protocol/keyspan/given-up.js';
 import type { Case } from './case.js';
 import { isOther } from './evidence.js';
 import type { Item } from './outputs.js';
@@ -43,8 +44,6 @@ export const isHolderDown = ({ Reason }: TriedKey): boolean => Reason === 'holde
 const migrate = (key: TriedKey): TriedKey =>
   isHolderDown(key) ? { ...key, Result: 'failed' } : key;
 
-const isGivenUp = ({ Reason }: TriedKey): boolean => Reason === 'PendingDeletion';
-
 export const joinReasons = (keys: readonly TriedKey[]): string =>
   [...new Set(keys.map(({ Reason = 'no reason' }) => Reason))].join(', ');
 
@@ -75,8 +74,8 @@ export function findTrial(given: Case, store: Store): Trial | undefined {
   }
   const keys = [...byArn.values()];
   return {
-    keys: keys.filter((key) => !isGivenUp(key)),
-    givenUp: keys.filter(isGivenUp),
+    keys: keys.filter(({ Reason }) => !isGivenUp(Reason)),
+    givenUp: keys.filter(({ Reason }) => isGivenUp(Reason)),
     listErrorCode: collected?.ListError,
     isMerged: compared !== undefined && collected !== undefined,
   };

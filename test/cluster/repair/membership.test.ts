@@ -31,6 +31,8 @@ let erased: HsmId[];
 let record: ReturnType<typeof clusterRecord>;
 let ledger: Map<string, { state: string }>;
 let failing: 'users' | 'policies' | 'age' | undefined;
+let givenUp: Set<string>;
+let afterProof: () => void;
 let gate: WriteGate;
 let membership: Membership;
 
@@ -44,6 +46,8 @@ beforeEach(() => {
   record = clusterRecord();
   ledger = new Map(KEYS.map((key) => [key, { state: 'live' }]));
   failing = undefined;
+  givenUp = new Set();
+  afterProof = () => undefined;
   gate = new WriteGate();
   const nothing = async (): Promise<void> => undefined;
   const options = {
@@ -68,6 +72,8 @@ beforeEach(() => {
     },
     applyChange: ({ leave }: { leave: HsmId }) => (hsms = hsms.filter(({ id }) => id !== leave)),
     host: { erase: async (id: HsmId) => erased.push(id) },
+    omitGivenUp: (keys: readonly string[]) => keys.filter((key) => !givenUp.has(key)),
+    step: async () => afterProof(),
     membersChanged: nothing,
   };
   membership = new Membership(options as unknown as MembershipOptions);
@@ -83,6 +89,14 @@ const loseKey = (...some: Hsm[]): void => {
 test.each<[string, () => unknown]>([
   ['the others have all keys', () => undefined],
   ['it is down itself', () => takeDown(leaving)],
+  [
+    'it is down and may have the only copy of a key that is given up',
+    () => {
+      takeDown(leaving);
+      loseKey(second, third);
+      givenUp.add(KEYS[1]);
+    },
+  ],
   ['a key is lost on all HSMs', () => loseKey(...hsms)],
   [
     'a key that only it has was never committed',
@@ -100,6 +114,15 @@ test.each<[string, () => unknown]>([
 test.each<[string, () => unknown]>([
   ['the third lacks a key', () => loseKey(third)],
   ['it has the only copy of a key', () => loseKey(second, third)],
+  [
+    'the deletion of a key that only it may have is cancelled after the proof',
+    () => {
+      takeDown(leaving);
+      loseKey(second, third);
+      givenUp.add(KEYS[1]);
+      afterProof = () => givenUp.clear();
+    },
+  ],
   ['the third is down', () => takeDown(third)],
   ["the third's token is damaged", () => (third.isSound = false)],
   [

@@ -6,6 +6,7 @@ import {
   type BackupJobsOptions,
 } from '../../../src/cluster/control-plane/backup-jobs.js';
 import type { TakeBackupOptions } from '../../../src/cluster/control-plane/take-backup.js';
+import { MaterialUses } from '../../../src/cluster/keys/material-uses.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { newBackupId, newHsmKeyId, type BackupId, type HsmKeyId } from '../../../src/core/ids.js';
 import { KeyedQueue } from '../../../src/core/tasks/keyed-queue.js';
@@ -58,6 +59,10 @@ class FakeCluster {
     return this as unknown as RunningCluster;
   }
 
+  omitGivenUp(keys: readonly HsmKeyId[]): HsmKeyId[] {
+    return [...keys];
+  }
+
   killAll(): void {
     for (const member of this.members) member.channel = undefined;
   }
@@ -76,6 +81,8 @@ export class BackupScene {
 
   constructor() {
     useFakeTimers();
+    const materialUses = new MaterialUses();
+    materialUses.follow(() => []);
     const options = {
       ...neverRewound(() => this.nowMs),
       backups: this.#fakeBackups(),
@@ -84,6 +91,7 @@ export class BackupScene {
         search: async () => this.found,
       },
       clusters: () => this.clusters,
+      materialUses,
       timeScale: 0,
       log: silentLog(),
     };

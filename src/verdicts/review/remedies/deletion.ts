@@ -75,10 +75,7 @@ function keep(plan: Plan, target: string, stores: readonly StoreSafety[] | undef
 function describeSafety({ store, givenUp }: StoreSafety): string {
   const tried = ` The KMS keys of ${store.CustomKeyStoreId} worked in this review's trial.`;
   if (givenUp.length === 0) return tried;
-  return (
-    `${tried} Those that are pending deletion count as given up: ${listKeyIds(givenUp)}. If the ` +
-    'HSM stays and its StateMessage speaks of keys, stop, and review again once they are deleted.'
-  );
+  return `${tried} Those that are pending deletion count as given up: ${listKeyIds(givenUp)}.`;
 }
 
 interface Deletion extends Pick<StepOptions, 'until'> {

@@ -1,0 +1,66 @@
+// The backups that must stay because no HSM in service has some of their KMS key material.
+import type { BackupId, ClusterId, HsmKeyId } from '../../core/ids.js';
+import type { BackupSearch, Holder } from '../backups/backup-search.js';
+import { isInService } from '../keys/key-diagnosis.js';
+import type { MaterialUses } from '../keys/material-uses.js';
+import type { RunningCluster } from '../running-cluster.js';
+import { askForLost, isBackupOf } from './backup-questions.js';
+
+export interface LastCopiesOptions {
+  readonly search: BackupSearch;
+  readonly materialUses: MaterialUses;
+  /** the existing clusters */
+  readonly clusters: () => readonly RunningCluster[];
+}
+
+/**
+ * KMS's own clusters keep every backup with a lost key, and others the newest. That does not depend
+ * on the state of the KMS key, so the backup also stays after a deletion has been cancelled.
+ */
+export async function listLastCopies(
+  id: ClusterId,
+  { search, materialUses, clusters }: LastCopiesOptions,
+): Promise<BackupId[]> {
+  const cluster = clusters().find((candidate) => candidate.id === id);
+  if (!cluster) return await listNewestWith([...materialUses.selectGivenUp()], id, search);
+  // without an HSM in service, any key may be lost
+  const isServing = cluster.members.some(isInService);
+  if (!cluster.holdsKmsKeys) {
+    const lost = isServing ? askForLost(cluster).wanted : listLiveKeys(cluster);
+    return await listNewestWith(materialUses.selectUsed(lost), id, search);
+  }
+  if (!isServing) return search.list(isBackupOf(cluster)).map((backup) => backup.id);
+  const { holders, unreadable } = await search.search(askForLost(cluster));
+  return [...holders.map((backup) => backup.id), ...unreadable];
+}
+
+/** Whether a backup is the newest with material that is given up, and that the active HSMs lack. */
+export async function keepsGivenUp(
+  backup: { readonly id: BackupId; readonly cluster: ClusterId },
+  { search, materialUses, clusters }: LastCopiesOptions,
+): Promise<boolean> {
+  const cluster = clusters().find(({ id }) => id === backup.cluster);
+  if (!cluster) return false;
+  const wanted = [...materialUses.selectGivenUp(askForLost(cluster).wanted)];
+  const { holders } = await search.search({ wanted, isCandidate: isBackupOf(cluster) });
+  return selectNewest(wanted, holders).includes(backup.id);
+}
+
+const listLiveKeys = ({ ledger }: RunningCluster): HsmKeyId[] =>
+  [...ledger.all()].flatMap(([key, { state }]) => (state === 'live' ? key : []));
+
+/** Includes the backups that cannot be read, because they may have the keys. */
+async function listNewestWith(
+  wanted: readonly HsmKeyId[],
+  id: ClusterId,
+  search: BackupSearch,
+): Promise<BackupId[]> {
+  if (wanted.length === 0) return [];
+  const found = await search.search({ wanted, isCandidate: ({ cluster }) => cluster === id });
+  return [...selectNewest(wanted, found.holders), ...found.unreadable];
+}
+
+/** @param holders best first */
+function selectNewest(wanted: readonly HsmKeyId[], holders: readonly Holder[]): BackupId[] {
+  return wanted.flatMap((key) => holders.find(({ keys }) => keys.has(key))?.id ?? []);
+}
