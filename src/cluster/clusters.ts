@@ -35,8 +35,8 @@ export interface ClustersOptions extends Pick<
   /** called when an HSM's state changes; the state is undefined if the HSM left the cluster */
   readonly changed: (cluster: ClusterId, hsm: HsmId, state: HsmState | undefined) => void;
   readonly repaired: (cluster: ClusterId, hsm: HsmId, repair: Repair) => void;
-  /** called when an HSM joins or leaves a cluster that has other HSMs */
-  readonly membersChanged: (cluster: ClusterId) => void;
+  /** see `MembershipOptions` */
+  readonly membersChanged: (cluster: ClusterId) => Promise<void>;
 }
 
 /** The clusters that this daemon serves. */
@@ -187,14 +187,14 @@ async function eraseRecords(store: RunningClusterOptions['store'], id: ClusterId
 }
 
 /** Builds the view of a cluster and its HSMs that descriptions are made from. */
-export const toClusterView = ({ record, members }: RunningCluster): ClusterView => ({
+export const toClusterView = ({ record, members, membership }: RunningCluster): ClusterView => ({
   record,
-  members: members.map(({ record: hsm, supervisor, isLeaving, isNew, hasFailedCreation }) => ({
-    record: hsm,
-    state: supervisor.state,
-    isLeaving,
-    isNew,
-    hasFailedCreation,
+  members: membership.shown.list(members).map(({ member, state }) => ({
+    record: member.record,
+    state,
+    isLeaving: member.isLeaving,
+    isNew: member.isNew || (state === 'JOINING' && membership.shown.joining.has(member.id)),
+    hasFailedCreation: member.hasFailedCreation,
   })),
 });
 

@@ -24,6 +24,7 @@ import type { HsmHost } from '../startup/hsm-host.js';
 import { discardLost, examineForLost, type DiscardRequest } from './lost-keys.js';
 import type { KeyCopier } from './key-copier.js';
 import { findUnderReplicatedKeys } from './under-replicated-keys.js';
+import { ShownMembers } from './shown-members.js';
 import type { TokenRepair } from './token-repair.js';
 
 export interface MembershipOptions extends ClusterState {
@@ -45,8 +46,8 @@ export interface MembershipOptions extends ClusterState {
   }) => void;
   /** see `RunningCluster` */
   readonly omitGivenUp: (keys: readonly HsmKeyId[]) => HsmKeyId[];
-  /** called when an HSM joins or leaves a cluster that has other HSMs */
-  readonly membersChanged: () => void;
+  /** backs the cluster up after an HSM has joined, or has left others behind. It never rejects */
+  readonly membersChanged: () => Promise<void>;
 }
 
 /** An HSM to add. It is disposed once it has been added or refused. */
@@ -62,10 +63,9 @@ export interface NewHsm extends Disposable {
  * key and every user.
  */
 export class Membership {
+  readonly shown = new ShownMembers();
   readonly #options: MembershipOptions;
   readonly #turns = new TaskQueue({ concurrent: 1, waiting: 64, refusal: 'KeyspanRefused' });
-  /** the new HSMs that are being waited for */
-  readonly #joining = new Set<HsmId>();
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -74,7 +74,7 @@ export class Membership {
   /** Whether an HSM is joining or leaving. */
   get isBusy(): boolean {
     const isAnyLeaving = this.#options.members().some(({ record }) => record.leaveMs !== null);
-    return isAnyLeaving || this.#joining.size > 0 || this.#turns.depth > 0;
+    return isAnyLeaving || this.shown.joining.size > 0 || this.#turns.depth > 0;
   }
 
   /**
@@ -396,9 +396,26 @@ export class Membership {
       ...(newHsmRecord && { join: newHsmRecord }),
       ...(leave && { leave: leave.id }),
     });
-    await this.#options.step?.('member.adopted');
-    if (leave) await this.#erase(leave.id);
-    if (!newHsmRecord && members().length > 0) this.#options.membersChanged();
+    await this.#finishChange(newHsmRecord, leave);
+  }
+
+  /** Call it as soon as the change is applied. `#completeJoin` must follow for a new HSM. */
+  async #finishChange(join: HsmRecord | undefined, leave: Member | undefined): Promise<void> {
+    const { members, membersChanged, step } = this.#options;
+    const { joining, departed } = this.shown;
+    const isRemoval = leave && !join && members().length > 0;
+    if (join) joining.add(join.id);
+    if (isRemoval) departed.add(leave);
+    try {
+      await step?.('member.adopted');
+      if (leave) await this.#erase(leave.id);
+      if (isRemoval) await membersChanged();
+    } catch (error) {
+      if (join) joining.delete(join.id);
+      throw error;
+    } finally {
+      if (leave) departed.delete(leave);
+    }
   }
 
   async #erase(id: HsmId): Promise<void> {
@@ -409,23 +426,29 @@ export class Membership {
   }
 
   async #completeJoin(id: HsmId): Promise<Member> {
-    this.#joining.add(id);
     try {
-      const member = await this.waitUntilActive(id);
+      const member = await this.#waitUntilInService(id);
       await this.#raiseAvailability();
-      this.#options.membersChanged();
+      await this.#options.membersChanged();
       return member;
     } finally {
-      this.#joining.delete(id);
+      this.shown.joining.delete(id);
+      this.#options.progress.notify();
     }
   }
 
   /**
-   * Waits until a new HSM is active. The deadline is extended for as long as it keeps receiving
-   * keys.
+   * Waits until a new HSM shows as active.
    * @throws KeyspanError KeyspanRefused if the HSM is deleted first; KeyspanDeadlineExceeded
    */
   async waitUntilActive(id: HsmId): Promise<Member> {
+    const member = await this.#waitUntilInService(id);
+    while (this.shown.joining.has(id)) await this.#options.progress.wait(LIMITS.hsm_recheck_ms);
+    return member;
+  }
+
+  /** The deadline is extended for as long as the HSM keeps receiving keys. */
+  async #waitUntilInService(id: HsmId): Promise<Member> {
     let deadline = deadlineIn(LIMITS.work_timeout_ms);
     const member = this.#options.members().find((one) => one.id === id);
     if (!member) throw deletedWhileJoining(id);

@@ -46,6 +46,8 @@ export const CLUSTER_LIMITS = {
   backup_quiet_poll_ms: 200,
   /** after this long, a cluster is backed up without waiting for HSMs that are still joining */
   backup_joining_wait_ms: 30_000,
+  /** how long a join or a removal waits for its backup before it shows as finished */
+  backup_change_wait_ms: 10_000,
   /** longer than one batch can take while several HSMs hang */
   backup_stall_ms: 60_000,
   backup_retry_first_ms: 1_000,

@@ -11,6 +11,7 @@ export const TIMEOUT_ADVICE = `To wait longer, raise ${TIMEOUT_FACTOR}.`;
 export const SCALED_LIMITS = [
   'work_timeout_ms',
   'work_answer_timeout_ms',
+  'backup_change_wait_ms',
   'backup_joining_wait_ms',
   'backup_stall_ms',
   'client_connect_timeout_ms',

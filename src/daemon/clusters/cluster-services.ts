@@ -95,7 +95,7 @@ export async function openClusterServices(
       repaired: options.repaired,
       materialUses,
       openBackup: (id) => backups.read(id),
-      membersChanged: (id) => wanted.jobs?.request(id),
+      membersChanged: async (id) => await wanted.jobs?.takeForChange(id),
     }),
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));

@@ -31,7 +31,7 @@ async function start({
     block: BLOCK,
     changed: ignore,
     repaired: ignore,
-    membersChanged: ignore,
+    membersChanged: async () => undefined,
     steady: Date.now,
     openBackup: (id) => backups.read(id),
   });

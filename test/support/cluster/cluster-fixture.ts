@@ -69,7 +69,7 @@ export class ClusterFixture implements AsyncDisposable {
         log: silentLog(),
         changed: () => undefined,
         repaired: () => undefined,
-        membersChanged: () => undefined,
+        membersChanged: async () => undefined,
         steady: Date.now,
         openBackup: () => Promise.reject(new Error('there are no backups')),
         faults: false,

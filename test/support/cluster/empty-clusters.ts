@@ -46,7 +46,7 @@ export async function emptyClusters(records: readonly ClusterRecord[]): Promise<
     block: BLOCK,
     changed: () => undefined,
     repaired: () => undefined,
-    membersChanged: () => undefined,
+    membersChanged: async () => undefined,
     steady: Date.now,
     openBackup: (id) => backups.read(id),
   });
