@@ -6,10 +6,11 @@ import type {
   RemoteListener,
   TokenStatus,
 } from '../protocol/keyspan/operator.js';
-import { line } from '../core/text/printable-text.js';
+import { line, printable } from '../core/text/printable-text.js';
 import { OLD_STORE_ADVICE } from '../core/recovery/recovery-advice.js';
 import { describeHiddenTokens } from '../core/recovery/token-advice.js';
 import { describeTrouble, keyStoreTable } from './key-stores/key-store-text.js';
+import { findUserLock, formatUserLock } from './key-stores/user-lock.js';
 import { table } from '../terminal/output.js';
 import type { MachineStatus } from '../protocol/keyspan/machines.js';
 import { warnOfFipsMode } from '../installation/softhsm/fips-warning.js';
@@ -96,6 +97,9 @@ export function tokenTable(tokens: readonly TokenStatus[]): string {
   return [rows, '', ...losses, ...formatRemedy(TOKEN_LOSS_REMEDY)].join('\n');
 }
 
+const formatStoppedBackups = ({ id, backupsStopped: why }: ClusterStatus): string[] =>
+  why ? ['', printable(addHomeToMessage(`The backups of ${id} have stopped: ${why}`))] : [];
+
 const formatHiddenTokens = ({ id, hiddenTokens }: ClusterStatus): string[] =>
   hiddenTokens ? ['', line`${id}: ${describeHiddenTokens(hiddenTokens)}`] : [];
 
@@ -146,8 +150,9 @@ export function statusText(status: InstallationStatus): string {
   const kind = status.ephemeral ? ', ephemeral' : '';
   const isUnexplained = ({ id }: ClusterStatus): boolean =>
     !status.keyTroubles?.some((trouble) => trouble.cluster === id);
+  const all = [cluster ?? [], clusters].flat();
   // in a home that has changed, no HSM can be repaired
-  const advised = status.homeChange ? [] : [cluster ?? [], clusters].flat();
+  const advised = status.homeChange ? [] : all;
   const lines = [
     `Keyspan ${status.version} is ${status.state} (process ${status.pid}${kind})`,
     line`home      ${status.home}`,
@@ -168,10 +173,12 @@ export function statusText(status: InstallationStatus): string {
     ...clusters.flatMap((one) => ['', formatClusterHeading(one), hsmTable(one.hsms)]),
     ...advised.filter(isUnexplained).flatMap(formatOutage),
     ...advised.flatMap((shown) => formatAbsentHsms(status, shown)),
+    ...all.flatMap(formatStoppedBackups),
     ...(tokens ? ['', tokenTable(tokens)] : []),
     ...clusters.flatMap(formatHiddenTokens),
     ...(keyStores ? ['', keyStoreTable(keyStores)] : []),
     ...(keyStores ?? []).flatMap((store) => describeTrouble(store)),
+    ...all.flatMap(({ id }) => formatUserLock(findUserLock(status, id))),
     ...formatTroubles(status.keyTroubles?.filter(({ keyStore }) => keyStore === undefined)),
   ];
   if (cluster && !cluster.keyAvailabilityCheck) {

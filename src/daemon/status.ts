@@ -1,6 +1,7 @@
 import { isUsedUp } from '../core/faults/fault-rules.js';
 import { connectionState } from '../aws/kms/records/key-store-records.js';
 import type { ServedClusters } from '../cluster/clusters.js';
+import type { BackupJobs } from '../cluster/control-plane/backup-jobs.js';
 import { isActivated, shownState } from '../cluster/records/cluster-states.js';
 import type { ServedCluster } from '../cluster/served-cluster.js';
 import { listHiddenTokens, listTokens } from '../operator/token-actions.js';
@@ -27,13 +28,18 @@ import { describeHomeChange } from './home/home-watch.js';
 
 export type KeyStoreSource = DiagnosedKms;
 
+interface StatusSources extends ServedClusters, Pick<DiagnosisParts, 'search' | 'recovery'> {
+  /** absent on a follower, which shows the leader's clusters */
+  readonly jobs?: Pick<BackupJobs, 'explainStop'>;
+}
+
 /**
  * Collects the data that `keyspan status` shows.
  * @param kms undefined while the daemon starts
  */
 export async function collectStatus(
   context: DaemonContext,
-  hsms: ServedClusters & Pick<DiagnosisParts, 'search' | 'recovery'>,
+  hsms: StatusSources,
   kms: KeyStoreSource | undefined,
 ): Promise<InstallationStatus> {
   const { config, version } = context;
@@ -46,7 +52,13 @@ export async function collectStatus(
   const describeCluster = async (served: ServedCluster): Promise<ClusterStatus> => {
     const status = await clusterStatus(served, nowMs, hsms.account);
     const hiddenTokens = listHiddenTokens(served, hsms.clusters.all, config.pkcs11Profile);
-    return { ...status, ...(hiddenTokens.length > 0 && { hiddenTokens }) };
+    const explainStop = (): string | undefined => hsms.jobs?.explainStop(served.id);
+    const backupsStopped = state === 'READY' && tryOr(explainStop, undefined);
+    return {
+      ...status,
+      ...(backupsStopped && { backupsStopped }),
+      ...(hiddenTokens.length > 0 && { hiddenTokens }),
+    };
   };
   const [cluster, clusters, activeFaults] = await Promise.all([
     own && describeCluster(own),

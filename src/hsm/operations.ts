@@ -72,6 +72,9 @@ function info(hsm: Hsm): HsmResults['info'] {
     ...hsm.hardware,
     keys: hsm.keyCount,
     users: hsm.users.size,
+    lockedUsers: [...hsm.users.values()].flatMap(({ username, locked }) =>
+      locked ? username : [],
+    ),
     sessions: hsm.sessionCount,
     hotKeys: hsm.phase === 'member' ? hsm.member.keyring.hotSize : 0,
     epoch: hsm.epoch,

@@ -24,6 +24,7 @@ import {
   setUpKmsUser,
   type KmsUserOptions,
 } from './kms-user.js';
+import { findUserLock, formatUserLock } from './user-lock.js';
 import { Turns } from '../turns.js';
 import { addHome } from '../../terminal/advised-home.js';
 
@@ -60,6 +61,7 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
     cluster === undefined ? {} : await callLongRunning(home, 'KeyStoreCompare', { id });
   // the comparison says more about lost material
   const troubles = store.troubles?.filter(({ cause }) => cause !== 'material-lost');
+  const userLock = findUserLock(status, cluster);
   const lines = [
     line`key store  ${id}`,
     line`name       ${name}`,
@@ -70,9 +72,10 @@ export async function showKeyStore(options: StoreOptions): Promise<number> {
     '',
     keys.length > 0 ? formatKeyTable(keys, undefined) : 'It has no keys.',
     ...describeTrouble({ ...store, troubles }),
+    ...formatUserLock(userLock),
     ...describeComparison(comparison),
   ];
-  const shown = { ...store, repair: findRepair(store), keys, ...comparison };
+  const shown = { ...store, repair: findRepair(store), userLock, keys, ...comparison };
   return printResult(options, shown, lines.join('\n'));
 }
 

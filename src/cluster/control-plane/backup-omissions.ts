@@ -5,6 +5,7 @@ import { inlineSh } from '../../core/text/shell-words.js';
 import { diagnoseMaterial, isInService } from '../keys/key-diagnosis.js';
 import { describeLost } from '../repair/lost-keys.js';
 import type { RunningCluster } from '../running-cluster.js';
+import { askForLost } from './backup-questions.js';
 
 /** @returns why the omitted keys may still exist; undefined if all are lost or given up */
 export async function doubtLoss(
@@ -16,8 +17,20 @@ export async function doubtLoss(
   // the loss may be newer than the last round of repairs
   if (!areLost() && cluster.members.every(isInService)) await cluster.check(true);
   if (areLost()) return undefined;
-  const absent = cluster.members.find((member) => !isInService(member));
-  if (!absent) return `its HSMs did not provide ${omitted.length} of its keys. Try again`;
+  return (
+    blameAbsentHsm(cluster) ?? `its HSMs did not provide ${omitted.length} of its keys. Try again`
+  );
+}
+
+/** @returns why the next backup will be refused, as far as the repairs have found out */
+export function foreseeDoubt(cluster: RunningCluster): string | undefined {
+  const wanted = cluster.omitGivenUp(askForLost(cluster).wanted);
+  return wanted.length > 0 ? blameAbsentHsm(cluster) : undefined;
+}
+
+function blameAbsentHsm({ members }: RunningCluster): string | undefined {
+  const absent = members.find((member) => !isInService(member));
+  if (!absent) return undefined;
   const { state } = absent.supervisor;
   const revival = findRevival({ id: absent.id, state });
   const doubt = `keys are missing on the active HSMs, but ${absent.id} is down and may have them`;

@@ -1,5 +1,6 @@
 // The backups that must stay because no HSM in service has some of their KMS key material.
 import type { BackupId, ClusterId, HsmKeyId } from '../../core/ids.js';
+import type { BackupRecord } from '../backups/backup-record.js';
 import type { BackupSearch, Holder } from '../backups/backup-search.js';
 import { isInService } from '../keys/key-diagnosis.js';
 import type { MaterialUses } from '../keys/material-uses.js';
@@ -36,15 +37,21 @@ export async function listLastCopies(
 
 /** Whether a backup is the newest with material that is given up, and that the active HSMs lack. */
 export async function keepsGivenUp(
-  backup: { readonly id: BackupId; readonly cluster: ClusterId },
+  backup: BackupRecord,
   { search, materialUses, clusters }: LastCopiesOptions,
 ): Promise<boolean> {
   const cluster = clusters().find(({ id }) => id === backup.cluster);
   if (!cluster) return false;
   const wanted = [...materialUses.selectGivenUp(askForLost(cluster).wanted)];
-  const { holders } = await search.search({ wanted, isCandidate: isBackupOf(cluster) });
+  const { holders } = await search.search({ wanted, isCandidate: isOriginalOf(cluster.id) });
   return selectNewest(wanted, holders).includes(backup.id);
 }
+
+/** A copy in another region does not take its original's place. */
+const isOriginalOf =
+  (id: ClusterId) =>
+  ({ cluster, source }: BackupRecord): boolean =>
+    cluster === id && source === null;
 
 const listLiveKeys = ({ ledger }: RunningCluster): HsmKeyId[] =>
   [...ledger.all()].flatMap(([key, { state }]) => (state === 'live' ? key : []));
@@ -56,7 +63,7 @@ async function listNewestWith(
   search: BackupSearch,
 ): Promise<BackupId[]> {
   if (wanted.length === 0) return [];
-  const found = await search.search({ wanted, isCandidate: ({ cluster }) => cluster === id });
+  const found = await search.search({ wanted, isCandidate: isOriginalOf(id) });
   return [...selectNewest(wanted, found.holders), ...found.unreadable];
 }
 

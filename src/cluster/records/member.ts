@@ -3,6 +3,7 @@ import { KeyspanError } from '../../core/errors.js';
 import type { BootId, HsmId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import { isLoopback } from '../../core/network/server.js';
+import { KMS_USER } from '../../protocol/keyspan/key-stores.js';
 import type { HsmStatus } from '../../protocol/keyspan/operator.js';
 import type { HsmFields, HsmOperation, HsmResults, HsmRole } from '../../protocol/hsm/frames.js';
 import { channelLost, type Channel } from '../supervision/channel.js';
@@ -156,6 +157,7 @@ export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
     keys: info?.keys ?? null,
     ...(supervisor.reason === undefined ? {} : { reason: supervisor.reason }),
     ...(supervisor.lacksProgram && { lacksProgram: true }),
+    ...(info?.lockedUsers?.includes(KMS_USER.username) && { kmsUserLocked: true }),
   };
 }
 

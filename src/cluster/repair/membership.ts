@@ -335,7 +335,10 @@ export class Membership {
    * lost already. Keys created from now on need no check, because the departing HSM does not count
    * towards their availability.
    */
-  async #listUnderReplicated(staying: readonly Member[], sound: readonly Member[]): Promise<HsmKeyId[]> {
+  async #listUnderReplicated(
+    staying: readonly Member[],
+    sound: readonly Member[],
+  ): Promise<HsmKeyId[]> {
     const { copier, ledger, record, members } = this.#options;
     await ledger.refresh();
     const isLive = (key: HsmKeyId): boolean => ledger.get(key)?.state === 'live';

@@ -66,6 +66,8 @@ export interface HsmStatus {
   readonly reason?: string;
   /** set if it cannot start because its daemon has lost Node.js or Keyspan's files */
   readonly lacksProgram?: true;
+  /** set if it has locked `kmsuser`, which ends no login that KMS has already */
+  readonly kmsUserLocked?: true;
 }
 
 /** A token of the `softhsm` profile. */
@@ -132,6 +134,8 @@ export interface ClusterStatus {
   readonly nextStep?: NextStep | undefined;
   /** only while all its HSMs keep failing to start */
   readonly recovery?: AdviceStep;
+  /** why it gets no automatic backups; absent while it does */
+  readonly backupsStopped?: string;
   /** whether only clients with a certificate from a registered trust anchor are admitted */
   readonly mtlsEnforced?: true;
   /** whether the cluster is in FIPS mode */
