@@ -77,6 +77,6 @@ async function selectCopy({ from, to, id, made, isSameRecord }: Transfer): Promi
   }
   throw refused(
     "The key's attributes or shares were changed in the source cluster, and the destination " +
-      'has lost its own. Replicate it from a cluster in which it is unchanged',
+      'has lost its own. Restore a backup of the destination, and replicate the key from there',
   );
 }
