@@ -5,6 +5,8 @@ import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { createUser, deleteUser } from '../../../src/cluster/users/user-changes.js';
 import { UserKeys } from '../../../src/cluster/users/user-keys.js';
 import type { KeyView } from '../../../src/cluster/keys/key-views.js';
+import { deadlineIn } from '../../../src/core/deadline.js';
+import { holdNextCall } from '../../support/faults/hold-point.js';
 import { holdAnswer } from '../../support/cluster/held-requests.js';
 import { refusedWith } from '../../support/refusal.js';
 import { PartsFixture, newCall } from '../../support/cluster/parts-fixture.js';
@@ -23,6 +25,8 @@ let to: ClusterLogin;
 /** private keys that existed when the backup was taken */
 const before = new Map<string, KeyView>();
 let secret: KeyView;
+/** more of them, for tests that lose one */
+const spare: KeyView[] = [];
 const SPECS = {
   rsa: { type: 'rsa', bits: 2_048 },
   ec: { type: 'ec', curve: 'secp256r1' },
@@ -58,6 +62,7 @@ beforeAll(async () => {
     },
     newCall(),
   );
+  while (spare.length < 3) spare.push(await newPair(alice));
   relative = await fixture.cloneOwnCluster();
   await createUser(admin, user('carol'));
   [from, to] = await Promise.all([end(own), end(relative)]);
@@ -113,6 +118,74 @@ test('a cluster from a backup has keys of all kinds', async () => {
   }
   const there = await to.cluster.keys.describe(to.session, getReference(secret));
   expect(there.described).toEqual(secret.described);
+});
+
+describe('a key that the destination has lost', () => {
+  const takeSpare = (): KeyView => spare.pop() ?? expect.unreachable();
+  const relabel = ({ cluster, session }: ClusterLogin, key: KeyView, label: string) =>
+    cluster.keys.change(session, getReference(key), { change: { label } }, newCall());
+  const replicate = (key: KeyView) => replicateKey(from, to, getReference(key), newCall());
+
+  async function lose({ id: keyId }: KeyView): Promise<void> {
+    for (const member of relative.members)
+      await member.ask('discard', { keyId }, deadlineIn(20_000));
+    await relative.repair();
+  }
+
+  async function copyNewKey(): Promise<KeyView> {
+    const key = await newPair(from);
+    await replicate(key);
+    return key;
+  }
+
+  /** Gives the key up, so that the cluster is clean for the other tests. */
+  const forget = ({ id }: KeyView) => fixture.store.commit(relative.ledger.tombstone(id));
+
+  test.each<[string, (key: KeyView) => unknown]>([
+    ['neither cluster', () => undefined],
+    ['the source', (key) => relabel(from, key, 'of the source')],
+    ['the destination', (key) => relabel(to, key, 'of the destination')],
+  ])('returns as it was there, after a change in %s', async (_, change) => {
+    const key = takeSpare();
+    await change(key);
+    const { described } = await relative.keys.describe(to.session, getReference(key));
+    await lose(key);
+    expect((await replicate(key)).described).toEqual(described);
+    expect(await sign(to, getReference(key))).toHaveLength(64);
+    expect(await relative.check(false)).toMatchObject({ clean: true, lost: 0, underReplicated: 0 });
+  });
+
+  test('is not shared with a user whom only the source has', async () => {
+    const key = await copyNewKey();
+    await relabel(to, key, 'kept');
+    const change = { share: ['carol'] };
+    await from.cluster.keys.change(from.session, getReference(key), { change }, newCall());
+    await lose(key);
+    expect((await replicate(key)).described).toMatchObject({
+      attributes: { label: 'kept' },
+      'key-info': { 'shared-users': [] },
+    });
+  });
+
+  test("is refused if only the source's changed record is left", async () => {
+    const key = await copyNewKey();
+    await relabel(from, key, 'of the source');
+    await lose(key);
+    await expect(replicate(key)).rejects.toThrow('changed in the source cluster');
+    await forget(key);
+  });
+
+  test('is refused if it is discarded meanwhile', async () => {
+    const key = await copyNewKey();
+    await lose(key);
+    const hold = holdNextCall(relative, 'requireCurrentStore');
+    const copying = replicate(key);
+    await Promise.race([hold.reached, copying]);
+    await forget(key);
+    await relative.ledger.refresh();
+    hold.release();
+    await expect(copying).rejects.toThrow('deleted in the destination');
+  });
 });
 
 describe('a key of a related cluster', () => {
