@@ -195,7 +195,7 @@ export const GROUPS = [
     name: 'hsm-removal',
     files: [
       'src/cluster/control-plane/hsm-removal.ts',
-      'src/cluster/control-plane/removal-plan.ts',
+      'src/cluster/repair/removal-plan.ts',
       'src/cluster/repair/under-replicated-keys.ts',
     ],
     tests: [

@@ -5,7 +5,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { Store } from '../../store/store.js';
 import type { BackupJobs } from './backup-jobs.js';
-import { planRemoval } from './removal-plan.js';
+import { planRemoval } from '../repair/removal-plan.js';
 import { findPendingRollback } from '../records/cluster-states.js';
 import type { ClusterRecord } from '../records/cluster.js';
 import { unfounded } from '../records/new-cluster.js';

@@ -1,5 +1,5 @@
 import type { HsmKeyId } from '../../core/ids.js';
-import { isGivenUp } from '../../protocol/keyspan/given-up.js';
+import { isGivenUp } from '../../core/recovery/given-up.js';
 
 /** A KMS key, with the HSM keys that are its material. */
 interface MaterialUse {

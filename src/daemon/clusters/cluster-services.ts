@@ -100,10 +100,9 @@ export async function openClusterServices(
   );
   await Promise.all(clusters.all.map(({ mtls }) => mtls.load()));
   await placeClusters(clusters, addresses, options);
-  const all = (): readonly RunningCluster[] => clusters.all;
-  const forBackups = { backups, search, materialUses, ...time, timeScale };
-  const jobs = cleanup.use(new BackupJobs({ ...forBackups, store, secrets, log, clusters: all }));
-  wanted.jobs = jobs;
+  const shared = { backups, search, materialUses, ...time, timeScale };
+  const jobs = new BackupJobs({ ...shared, store, secrets, log, clusters: () => clusters.all });
+  wanted.jobs = cleanup.use(jobs);
   const control = cleanup.use(
     new ControlPlane({
       clusters,
@@ -123,8 +122,7 @@ export async function openClusterServices(
       hsmAdded: options.hsmAdded,
     }),
   );
-  const present = (): readonly RunningCluster[] => control.present();
-  const requests = new BackupRequests({ ...forBackups, clusters: present });
+  const requests = new BackupRequests({ ...shared, clusters: () => control.present() });
   // first, because the control plane waits for changes that may be waiting for a backup
   cleanup.defer(() => jobs[Symbol.asyncDispose]());
   const recovery = createRecovery({ home, store, secrets, clusters, backups, search, jobs });

@@ -9,7 +9,7 @@ import { diagnoseKey, isInService, type ClusterCause } from '../../cluster/keys/
 import type { ServedCluster } from '../../cluster/served-cluster.js';
 import type { Call } from '../../core/call.js';
 import { isKeyStoreId } from '../../core/ids.js';
-import { isGivenUp } from '../../protocol/keyspan/given-up.js';
+import { isGivenUp } from '../../core/recovery/given-up.js';
 import type { KeyTrouble } from '../../protocol/keyspan/key-actions.js';
 import type { LostKey } from '../../protocol/keyspan/repair-actions.js';
 import {

@@ -1,5 +1,5 @@
 // A key store's KMS keys, as the trials in the evidence list them.
-import { isGivenUp } from '../../protocol/keyspan/given-up.js';
+import { isGivenUp } from '../../core/recovery/given-up.js';
 import type { Case } from './case.js';
 import { isOther } from './evidence.js';
 import type { Item } from './outputs.js';

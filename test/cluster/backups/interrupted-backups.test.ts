@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test,
 import { BackupWriter } from '../../../src/cluster/backups/backup-file.js';
 import { Backups } from '../../../src/cluster/backups/backups.js';
 import { BackupJobs } from '../../../src/cluster/control-plane/backup-jobs.js';
-import { takeBackup } from '../../../src/cluster/control-plane/take-backup.js';
+import { takeBackup } from '../../../src/cluster/backups/take-backup.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { PartsFixture } from '../../support/cluster/parts-fixture.js';
 import { HoldPoint } from '../../support/faults/hold-point.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { removeHsmWhenDue } from '../../../src/cluster/control-plane/hsm-removal.js';
-import { planRemoval, type RemovalPlan } from '../../../src/cluster/control-plane/removal-plan.js';
+import { planRemoval, type RemovalPlan } from '../../../src/cluster/repair/removal-plan.js';
 import type { ClusterRecord, HsmRecord } from '../../../src/cluster/records/cluster.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { KeyspanError } from '../../../src/core/errors.js';

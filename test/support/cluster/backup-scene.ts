@@ -5,7 +5,7 @@ import {
   BackupJobs,
   type BackupJobsOptions,
 } from '../../../src/cluster/control-plane/backup-jobs.js';
-import type { TakeBackupOptions } from '../../../src/cluster/control-plane/take-backup.js';
+import type { TakeBackupOptions } from '../../../src/cluster/backups/take-backup.js';
 import { MaterialUses } from '../../../src/cluster/keys/material-uses.js';
 import type { RunningCluster } from '../../../src/cluster/running-cluster.js';
 import { newBackupId, newHsmKeyId, type BackupId, type HsmKeyId } from '../../../src/core/ids.js';

@@ -6,18 +6,13 @@ import type { HsmKeyId } from '../../core/ids.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Logger } from '../../core/logs/log.js';
 import type { MaskingHandover } from '../../protocol/hsm/member-frames.js';
-import {
-  BackupWriter,
-  type BackupHead,
-  type BackupEntry,
-  type Sealing,
-} from '../backups/backup-file.js';
-import { listUserNames } from '../backups/backup-gains.js';
+import { BackupWriter, type BackupHead, type BackupEntry, type Sealing } from './backup-file.js';
+import { listUserNames } from './backup-gains.js';
 import { getFamily } from '../records/cluster.js';
 import { USERS } from '../records/new-cluster.js';
 import type { Member } from '../records/member.js';
 import { readMaskedKeys } from '../keys/masked-copies.js';
-import type { BackupKey } from '../backups/backup-key.js';
+import type { BackupKey } from './backup-key.js';
 import type { RunningCluster } from '../running-cluster.js';
 import type { Secrets } from '../records/secrets.js';
 
