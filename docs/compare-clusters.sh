@@ -47,7 +47,7 @@ DEFINITIONS='
     explode | map(if [.] | implode | test("[\\p{C}\\p{Zl}\\p{Zp}]") then "\\u{\(hex)}" else [.] | implode end) | join("") end;
 '
 
-for part in answers commands compare-{accepted,calls,users,key-store,differences,backups}; do
+for part in answers commands configuration compare-{accepted,calls,users,key-store,differences,backups}; do
   source "$(dirname "${BASH_SOURCE[0]}")/runbook/$part.sh" || fail 'Copy the folder runbook beside this script.'
 done
 

@@ -48,7 +48,7 @@ done
 [[ -n ${AWS_REGION:-} ]] || fail 'Export AWS_REGION, with the region of the cluster.'
 SCRIPTS=$(dirname "${BASH_SOURCE[0]}")
 [[ -f $SCRIPTS/compare-clusters.sh && -d $SCRIPTS/runbook ]] || fail "Copy compare-clusters.sh and the folder runbook into $SCRIPTS."
-for part in commands answers common input clusters hsm-cli copying key-store set-up restore move outage retire recover; do
+for part in commands answers common input clusters configuration hsm-cli copying key-store set-up restore move outage retire recover; do
   source "$SCRIPTS/runbook/$part.sh" || fail "Copy the folder runbook, with all its parts, into $SCRIPTS."
 done
 # Older versions of the AWS CLI ignore these two variables.

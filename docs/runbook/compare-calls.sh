@@ -33,7 +33,14 @@ call_hsm_as() {
   variable=$(name_password "$1" "$3")
   [[ -n ${!variable:-} ]] || fail "$variable is not exported."
   if [[ $1 == "$NEW" && $variable != NEW_* ]]; then hint="If the password differs in $1, export NEW_$variable."; fi
-  CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1" || fail_after_call \
+  if CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1"; then return 0; fi
+  # These are AWS's words. The login has worked, so another attempt cannot lock the user.
+  if (($(grep -c ' ACTIVE$' "$WORK/$1.hsms") == 1)) && grep -q 'available on at least 2 HSMs' "$WORK/output"; then
+    allow_one_hsm "$1" >&2 ||
+      fail "$1 has only one active HSM, and configure-cli could not turn off the key availability check. Add a second HSM."
+    if CLOUDHSM_ROLE=$2 CLOUDHSM_PIN=$3:${!variable} attempt_hsm "${@:4}" --cluster-id "$1"; then return 0; fi
+  fi
+  fail_after_call \
     "cloudhsm-cli $4 $5 has failed for $3 in $1." \
     "If the login has failed, check $variable before you try again, because wrong passwords lock a user." ${hint:+"$hint"}
 }

@@ -1,9 +1,5 @@
-# Using cloudhsm-cli: its configuration, users and approvals.
+# Using cloudhsm-cli: its clusters, users and approvals.
 
-CLI_CONFIG=$(dirname "$(type -P configure-cli)")/../etc/cloudhsm-cli.cfg
-needs_sudo() { [[ -e $CLI_CONFIG && ! -w $CLI_CONFIG ]]; }
-configure_cli() { if needs_sudo; then sudo "$(type -P configure-cli)" "$@"; else configure-cli "$@"; fi; }
-format_configure_cli() { if needs_sudo; then echo "sudo $(type -P configure-cli)"; else echo configure-cli; fi; }
 call_hsm() { cloudhsm-cli "$@" --cluster-id "$CLUSTER" > "$WORK/answer" 2> "$WORK/errors" && grep -q '"error_code": *0' "$WORK/answer"; }
 # hsm WORD…: prints the data of the answer. It tries twice, unless it logs in, because a failed login counts toward a lockout.
 hsm() {
@@ -37,15 +33,11 @@ reach() {
       "Also check that $CLUSTER_CA is the cluster's trust anchor. If the cluster enforces mutual TLS, configure a client certificate."
   fi
 }
-# The CLI lists and copies keys only if they are on two HSMs, unless that check is off.
 reach_keys() {
   reach
   (($(count_active_hsms) < 2)) || return 0
-  configure_cli --cluster-id "$CLUSTER" --region "$AWS_REGION" --disable-key-availability-check ||
+  allow_one_hsm "$CLUSTER" ||
     fail 'Could not turn off the key availability check. Add a second HSM instead:' "  $(print_hsm_command)"
-  echo "$CLUSTER has only one active HSM, so the key availability check of this machine's cloudhsm-cli is now off for it, and stays off."
-  echo 'When the cluster has two HSMs, turn it on again:'
-  echo "  $(format_configure_cli) --cluster-id $CLUSTER --region $AWS_REGION --enable-key-availability-check"
 }
 
 # Users and approvals
