@@ -25,6 +25,7 @@ import {
 import type { KeyTrouble } from '../protocol/keyspan/key-actions.js';
 import { adviseOnOutage } from '../operator/diagnosis/remedies.js';
 import { describeHomeChange } from './home/home-watch.js';
+import { fitToQuorums } from './store-approvals.js';
 
 export type KeyStoreSource = DiagnosedKms;
 
@@ -76,10 +77,13 @@ export async function collectStatus(
   const isDiskStuck = context.store.disk?.isStuck === true;
   const health =
     state === 'READY' && isDiskStuck ? 'UNAVAILABLE' : computeState(state, cluster?.hsms);
-  const { keyTroubles } = troubles;
   // KMS closes before the operator socket does
   const isKmsOpen = kms && context.state() !== 'STOPPING';
-  const keyStores = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
+  const summaries = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
+  const { keyStores, keyTroubles } = await fitToQuorums(
+    { keyStores: summaries, keyTroubles: troubles.keyTroubles },
+    hsms.clusters.all,
+  );
   const status: InstallationStatus = {
     state: health === 'READY' && isLoss(change.homeChange) ? 'DEGRADED' : health,
     version,

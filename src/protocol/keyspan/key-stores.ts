@@ -16,6 +16,8 @@ export interface KeyStoreSummary {
   readonly cluster?: string | undefined;
   readonly proxy?: string | undefined;
   readonly clusterDeleted?: true;
+  /** whether kmsuser needs a change, and a quorum must approve that */
+  readonly needsApproval?: true;
   /** of the proxy, as this machine last saw it */
   readonly health?: ProxyHealth | undefined;
   /**
@@ -161,6 +163,23 @@ export const findTrouble = (
   wanted: KeyTrouble['cause'],
 ): KeyTrouble | undefined => troubles?.find(({ cause }) => cause === wanted);
 
+/** `--reset-password` cannot collect approvals, but the steps of a review can. */
+export function adviseOnKmsUser(
+  {
+    id,
+    cluster = 'CLUSTER',
+    needsApproval,
+  }: Pick<KeyStoreSummary, 'id' | 'cluster' | 'needsApproval'>,
+  text: string,
+): AdviceStep {
+  if (!needsApproval)
+    return { text, commands: [sh`keyspan key-store connect ${id} --reset-password`] };
+  return {
+    text: `${text} A quorum must approve that, and the review prints the steps.`,
+    commands: [sh`keyspan cluster review ${cluster}`],
+  };
+}
+
 /** @returns undefined unless the store has failed */
 export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
   const [{ id, health }, error] = [store, findCause(store)];
@@ -170,8 +189,7 @@ export function findRepair(store: KeyStoreSummary): AdviceStep | undefined {
     const advice = health?.advice ? `${health.advice} Then reconnect.` : FORGOTTEN;
     return { text: advice, commands: [connect] };
   }
-  if (findKmsUserChange(error))
-    return { text, commands: [sh`keyspan key-store connect ${id} --reset-password`] };
+  if (findKmsUserChange(error)) return adviseOnKmsUser(store, text);
   if (!needsNewCluster(error)) return { text, commands: [connect] };
   // the daemon gives advice if it has found a backup with the store's keys
   const { advice, commands = [] } = findTrouble(store, 'cluster-deleted') ?? {};
