@@ -25,6 +25,7 @@ const NAME_COLUMNS = 15;
 const KIND_COLUMNS = 'advice'.length;
 const UNCHECKED = 'Not checked, or only in part';
 const MORE_STEPS = 'Add --steps to see every step of each fix, with its commands.';
+const MORE_DETAILS = 'Add --all for the whole report, or --steps for every fix.';
 
 function formatStep({ text, commands, until, irreversible }: RemedyStep, index: number): string[] {
   const number = `${index + 1}. `;
@@ -117,13 +118,22 @@ function explainTarget(commands: readonly string[], cluster: string, home?: stri
   ];
 }
 
+/** Whether a command reads a variable that no command sets. */
+function needsVariable(commands: readonly string[]): boolean {
+  const read = commands.join('\n').match(/(?<=\$\{)\w+(?=:\?\})/g) ?? [];
+  return read.some((name) => !commands.some((command) => command.startsWith(`${name}=`)));
+}
+
 function explainRemedies({ findings, cluster }: Review, home?: string): string[] {
-  const steps = findings.filter(({ accepted }) => !accepted).flatMap((finding) => finding.steps);
-  const commands = steps.flatMap((step) => step.commands);
+  const fixes = findings.filter(({ accepted, steps }) => !accepted && steps.length > 0);
+  const commands = fixes.flatMap(({ steps }) => steps).flatMap((step) => step.commands);
   if (commands.length === 0) return [];
   const hasSession = commands.some((command) => command.startsWith(CLI_PROMPT));
   const { order, variables, trouble, session, tokens } = FIX_INSTRUCTIONS;
-  const lines = [...explainTarget(commands, cluster, home), order, variables, trouble];
+  const lines = explainTarget(commands, cluster, home);
+  if (fixes.length > 1) lines.push(order);
+  if (needsVariable(commands)) lines.push(variables);
+  lines.push(trouble);
   if (hasSession) lines.push(session, `${tokens} ${DELETE_TOKENS}`);
   return [lines.join('\n')];
 }
@@ -167,8 +177,7 @@ function describeOutcome({ passed, findings }: Review): string {
 }
 
 /** None of these lines may look like one that scripts rely on (docs/upgrading.md). */
-function formatOpening(review: Review): string {
-  const headlines = listHeadlines(review);
+function formatOpening(review: Review, headlines = listHeadlines(review)): string {
   const columns = Math.max(...headlines.map(({ rule }) => rule.length));
   const unchecked = review.rules.filter(isUnchecked).length;
   return [
@@ -238,7 +247,7 @@ function explainFailure(review: Review): string {
 }
 
 interface ReportOptions {
-  /** also list the rules that have passed or do not apply */
+  /** leave nothing out but steps, and also list the rules that have passed or do not apply */
   readonly all?: boolean | undefined;
   /** print every step of every finding, and none of the runbook's stages */
   readonly steps?: boolean | undefined;
@@ -259,19 +268,55 @@ const formatAllSteps = (review: Review, home?: string): string[] => [
 const hasHiddenSteps = ({ accepted, fails, steps, runbookSteps }: ReviewFinding): boolean =>
   !accepted && steps.length > 0 && (!fails || runbookSteps !== undefined);
 
+const formatRule = (findings: readonly ReviewFinding[], options: ReportOptions): string =>
+  findings.some(({ fails }) => fails) ? formatFindings(findings) : formatBriefly(findings, options);
+
 function formatNeededSteps(review: Review, options: ReportOptions): string[] {
   const short = shortenSteps(review);
-  const blocks = groupByRule(short).map((findings) =>
-    findings.some(({ fails }) => fails)
-      ? formatFindings(findings)
-      : formatBriefly(findings, options),
-  );
+  const blocks = groupByRule(short).map((findings) => formatRule(findings, options));
   const hint = review.findings.some(hasHiddenSteps) ? [MORE_STEPS] : [];
   return [...explainRemedies(short, options.home), ...blocks, ...hint];
 }
 
+const isFault = ({ kind }: ReviewFinding): boolean => kind === 'fault';
+
+/** @param findings all of one rule */
+function formatAdviceLine(findings: readonly ReviewFinding[]): string[] {
+  const [first] = findings;
+  if (!first) return [];
+  const text =
+    findings.length > 1 ? `${first.title} (${findings.length} findings).` : describeSeen(first);
+  return [line`Advice [${first.rule}]: ${text}`];
+}
+
+/** For whoever is on call: the faults in full, and of the rest only what decides the verdict. */
+function formatFaults(review: Review, options: ReportOptions): string {
+  const { missing, inDoubt, strict } = review;
+  const short = shortenSteps(review);
+  const { faults = [], advice = [] } = Object.groupBy(groupByRule(short), (findings) =>
+    findings.some(isFault) ? 'faults' : 'advice',
+  );
+  const notes = listHeadlines(review).filter(({ kind }) => kind === 'note');
+  const needsReasons = strict || inDoubt.length > 0;
+  const remarks = needsReasons ? listRemarks(review) : [describeProblems(review)].filter(hasLines);
+  return [
+    formatOpening(review, notes),
+    ...explainRemedies({ ...review, findings: faults.flat() }, options.home),
+    ...faults.map((findings) => formatRule(findings, options)),
+    ...(advice.length > 0 ? [advice.flatMap(formatAdviceLine).join('\n')] : []),
+    ...remarks.map((remark) => formatRemark(remark).join('\n')),
+    [
+      MORE_DETAILS,
+      ...(missing.length > 0 ? [describeMissing(review)] : []),
+      explainFailure(review),
+    ].join('\n'),
+  ].join('\n\n');
+}
+
 export function formatReview(review: Review, options: ReportOptions = {}): string {
   const { all, steps, home } = options;
+  const hasFault = review.findings.some((finding) => finding.fails && isFault(finding));
+  if (hasFault && !all && !steps) return formatFaults(review, options);
   const entries = Object.entries(review.summary).map(
     ([name, value]) => line`${name.padEnd(NAME_COLUMNS)}${value}`,
   );

@@ -185,7 +185,7 @@ test('the closing counts add up to the number of rules that were not fully check
 
 describe('a report begins with', () => {
   const printHead = async (files: object, plan = {}): Promise<string[]> => {
-    const [head] = formatReview(await review(files, plan)).split('\n\n');
+    const [head] = formatReview(await review(files, plan), { all: true }).split('\n\n');
     for (const { pattern } of readStableLines()) expect(head).not.toMatch(pattern);
     return head.split('\n');
   };

@@ -91,7 +91,7 @@ function defineReview(cluster: Command): void {
     .argument('[target]', "a cluster's id, or a folder with the output of AWS's tools")
     .option('--production', 'also fail for findings that are marked Advice')
     .option('--strict', 'also fail if a rule could not be checked')
-    .option('--all', 'also list the rules that have passed or do not apply')
+    .option('--all', 'print the whole report, with the rules that have passed or do not apply')
     .option(
       '--steps',
       'print every step of each fix, also for findings that do not fail the review',

@@ -47,6 +47,9 @@ export function countByZone({ Hsms }: Item<'clusters'>): Map<string, number> {
   return counts;
 }
 
+export const listDegraded = ({ Hsms }: Item<'clusters'>): Item<'clusters'>['Hsms'] =>
+  Hsms.filter(({ State }) => State === 'DEGRADED');
+
 /** Whether all HSMs of an activated cluster have failed. Unlike an empty one, it takes no more. */
 export const isDead = ({ State, Hsms }: Item<'clusters'>): boolean =>
   !State.includes('INITIALIZE') && Hsms.length > 0 && Hsms.every((hsm) => hsm.State === 'DEGRADED');

@@ -11,6 +11,7 @@ import {
   countSurvivors,
   findExpiry,
   isDead,
+  listDegraded,
   parseCertificates,
   type Case,
 } from './case.js';
@@ -27,7 +28,7 @@ import {
   signAgain,
   verifyAgain,
 } from './remedies/certificates.js';
-import { replaceHsm, watchDegradedCluster } from './remedies/hsms.js';
+import { replaceHsm, watchDegradedCluster } from './remedies/degraded-hsms.js';
 import type { Plan, Repair } from './remedies/plan.js';
 import { addSecondZone, addSpareHsms, startAgain } from './remedies/zones.js';
 import {
@@ -176,16 +177,14 @@ export const CLUSTER_RULES = {
     title: 'a degraded HSM',
     problem: 'The cluster or one of its HSMs is degraded',
     expectation: 'Neither the cluster nor an HSM is degraded',
-    harm:
-      'A degraded HSM serves no clients. An HSM that is degraded because its creation failed ' +
-      'never recovers.',
+    harm: 'A degraded HSM serves no clients, and may never recover.',
     fix: 'Add an HSM, and delete the degraded one only when the others have all of its keys.',
     source: "a user's report",
     exempt: (given) =>
       given.cluster.State !== 'DEGRADED' && !hasUnknownState(given) && unlessHsms(given),
     *judge(given) {
       const { cluster } = given;
-      const degraded = cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
+      const degraded = listDegraded(cluster);
       const wording = isDead(cluster) && { wording: ALL_DEGRADED };
       for (const hsm of degraded) {
         yield {

@@ -3,7 +3,7 @@ import { lastPart } from '../../core/arn.js';
 import { count } from '../analysis/record-text.js';
 import type { Case } from './case.js';
 import { Unchecked } from './evidence.js';
-import { examineFailedKey, startHolders } from './remedies/failed-key.js';
+import { examineFailedKey, reachHolders } from './remedies/failed-key.js';
 import { recoverMaterial } from './remedies/lost-material.js';
 import type { Issue } from './rule.js';
 import { findOwnStore, type Store } from './stores.js';
@@ -12,6 +12,7 @@ import {
   findTrial,
   isDenied,
   isHolderDown,
+  isRefusedLogin,
   joinReasons,
   type Trial,
   type TriedKey,
@@ -56,7 +57,7 @@ export function* judgeTriedKeys(given: Case, store: Store): Iterable<Issue> {
         about: `the trial of ${lastPart(KeyArn)}`,
         text: `No active HSM has the material of ${KeyArn}.`,
         wording: HOLDER_DOWN,
-        repair: startHolders,
+        repair: reachHolders,
       };
     } else if (Result === 'failed') {
       yield {
@@ -69,9 +70,8 @@ export function* judgeTriedKeys(given: Case, store: Store): Iterable<Issue> {
   }
 }
 
-/** Only Keyspan's own diagnosis gives this reason. */
 export const isLoginRefused = (given: Case, store: Store): boolean =>
-  findTrial(given, store)?.keys.some(({ Reason }) => Reason === 'login-refused') ?? false;
+  findTrial(given, store)?.keys.some(isRefusedLogin) ?? false;
 
 /** Whether the trial has left a key open for a reason that nobody chose, such as throttling. */
 const isInconclusive = ({ Result, Reason }: TriedKey): boolean =>

@@ -40,6 +40,9 @@ export const hasFailed = ({ Result }: TriedKey): boolean =>
 /** Only the daemon gives this reason: no active HSM has the material, and some HSM is down. */
 export const isHolderDown = ({ Reason }: TriedKey): boolean => Reason === 'holder-down';
 
+/** Only the daemon gives this reason, too. */
+export const isRefusedLogin = ({ Reason }: TriedKey): boolean => Reason === 'login-refused';
+
 /** The daemons of 0.17.0 and earlier have saved this failure as `untried`. */
 const migrate = (key: TriedKey): TriedKey =>
   isHolderDown(key) ? { ...key, Result: 'failed' } : key;

@@ -223,7 +223,7 @@ describe('the remedy for a lost key', () => {
   ])('%s suggests only a backup that can have it', async (_, changes, expected) => {
     const remedy = await printRemedy({ region: { RegionClusters: [] }, ...changes });
     expect(/BACKUP=(\w+)/.exec(remedy)?.[1]).toBe(expected);
-    expect(/likeliest is (\w+)/.exec(remedy)?.[1]).toBe(expected);
+    expect(/only candidate is (\w+)/.exec(remedy)?.[1]).toBe(expected);
     expect(remedy.includes('later')).toBe(expected === 'later');
   });
 
@@ -247,14 +247,26 @@ describe('the remedy for a lost key', () => {
     ],
   ])('copies back a backup of %s that can have more of the keys', async (_, changes) => {
     const remedy = await printRemedy({ region: { RegionClusters: [] }, ...changes });
-    expect(remedy).toContain('likeliest is second');
+    expect(remedy).toMatch(/(?:only candidate is|in order:) second /);
     expect(remedy).toMatch(COPY_BACK);
     expect(remedy).not.toContain('cannot have');
   });
 
+  test.each([
+    ['missing', undefined],
+    ['failed', 'holder-down'],
+  ])('lists the candidates from old to new if the key is %s', async (Result, Reason) => {
+    const backups = [backup('newest', 1), backup('next', 4), backup('first', 5), backup('old', 9)];
+    const changes = { 'backups.Backups': backups, 'copies.Backups': [] };
+    const { findings } = await reviewWith({ ...changes, ...diagnosed(key(6, { Result, Reason })) });
+    const remedy = JSON.stringify(findings[0].runbookSteps);
+    expect(remedy.match(/\w+(?= \(of )/g)).toEqual(['first', 'next', 'newest']);
+    expect(remedy).not.toMatch(/BACKUP=\w/);
+  });
+
   test('says which of several keys the backup cannot have', async () => {
     const changes = { region: { RegionClusters: [] }, ...LATER, ...diagnosed(lost(55), lost(30)) };
-    expect(await printRemedy(changes)).toContain('It cannot have key-of-30.');
+    expect(await printRemedy(changes)).toContain('later cannot have key-of-30.');
   });
 
   test.each([

@@ -5,8 +5,8 @@ import { sh } from '../../../src/core/text/shell-words.js';
 import type { Review } from '../../../src/protocol/cloudhsm/review.js';
 import { formatJunit, formatReview } from '../../../src/verdicts/review-report.js';
 import { REVIEW_RULES } from '../../../src/verdicts/review/review.js';
-import { BACKUP, cli, hsms, ID, NOW, review } from '../../support/review/saved-outputs.js';
-import { changeOutputs, DAY, STORE } from '../../support/review/whole-outputs.js';
+import { admin, BACKUP, cli, hsms, ID, NOW, review } from '../../support/review/saved-outputs.js';
+import { changeOutputs, cryptoUser, DAY, STORE } from '../../support/review/whole-outputs.js';
 
 type Changes = Record<string, unknown>;
 
@@ -123,7 +123,7 @@ test.each<[string, Changes, string[]]>([
   [
     'material that a restore lacks',
     { ...LOST_MATERIAL, ...OLD_RESTORE, region: { RegionClusters: [] } },
-    [`BACKUP=newer STORE=${STORE} recover`, 'BACKUP=newer restore', MOVE, 'gate'],
+    [`BACKUP=newer STORE=${STORE} recover`],
   ],
 ])("%s is left to the runbook's stages, but only in the short text", async (_, changes, stages) => {
   const result = await reviewWith(changes, { production: true });
@@ -159,4 +159,52 @@ test('advice keeps its lines Seen and Why only in a pipe, and has no steps in ei
   expect(formatReview(result, { isPiped: true })).toMatch(
     /^Advice \[.+\n {2}Seen: .+\n {2}Why: .+\n {2}Fix: +\D.+\n\n/m,
   );
+});
+
+describe('a review with a fault', () => {
+  const ONE_DEAD_HSM = {
+    [`${CLUSTER}.State`]: 'DEGRADED',
+    [`${CLUSTER}.Hsms.2.State`]: 'DEGRADED',
+    'users.data.users': [admin('admin'), cryptoUser('app'), cryptoUser('kmsuser')],
+    ...ADVICE['no quorum'],
+    ...ADVICE['no remote copy'],
+    groups: undefined,
+    trials: {
+      KeyStoreTrials: [
+        {
+          CustomKeyStoreId: STORE,
+          CloudHsmClusterId: ID,
+          Keys: [{ ...Keys[0], Result: 'working', CreationDate: NOW / 1_000 + 1 }],
+        },
+      ],
+    },
+  };
+
+  test.each([
+    [{ home: '/home', isPiped: true }, {}],
+    [{ isPiped: false }, { production: true }],
+  ])('takes at most 350 words for one dead HSM, with %j and %j', async (options, plan) => {
+    const text = formatReview(await reviewWith(ONE_DEAD_HSM, plan), options);
+    expect(text).toMatch(/^FAULT \[hsm-degraded\][^]*create-hsm[^]*key list[^]*delete-hsm/m);
+    expect(text.split(/\s+/).length, text).toBeLessThanOrEqual(350);
+  });
+
+  test('has one line for each piece of advice, even if a baseline accepts it', async () => {
+    const result = await reviewWith(ONE_DEAD_HSM, { accepted: new Set(['one-admin']) });
+    const advice = result.findings.filter(({ kind }) => kind === 'advice');
+    const lines = advice.map(
+      ({ rule, text, accepted }) => `Advice [${rule}]: ${text}${accepted ? ' (accepted)' : ''}`,
+    );
+    expect(lines).toHaveLength(4);
+    expect(formatReview(result, { isPiped: true }).split('\n\n')).toContain(lines.join('\n'));
+    const whole = formatReview(result, { all: true });
+    for (const { fix } of advice.filter(({ accepted }) => !accepted)) expect(whole).toContain(fix);
+  });
+
+  test('says what was not checked only if that fails it too', async () => {
+    expect(formatReview(await reviewWith(ONE_DEAD_HSM))).not.toContain('open-group: ');
+    expect(formatReview(await reviewWith(ONE_DEAD_HSM, { strict: true }))).toContain(
+      'open-group: ',
+    );
+  });
 });

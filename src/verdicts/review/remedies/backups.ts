@@ -11,7 +11,7 @@ import {
 import { findFullerBackup, type Coverage } from '../key-coverage.js';
 import { findRegion } from '../pages.js';
 import { deleteTemporaryHsm } from './deletion.js';
-import { createHsm, findEmptiestZone, makeRoom } from './hsms.js';
+import { createHsm, findProvenZone, makeRoom } from './hsms.js';
 import { DeadEnd, type Plan } from './plan.js';
 import { variable } from './shell.js';
 import { sh, type Word } from '../../../core/text/shell-words.js';
@@ -37,7 +37,7 @@ function awaitBackup(plan: Plan): Word {
  * @param use adds the steps that need the backup to be the newest one
  */
 export function takeBackup(plan: Plan, use?: (backup: Word) => void): Word {
-  const zone = findEmptiestZone(plan);
+  const zone = findProvenZone(plan);
   makeRoom(plan, zone);
   createHsm(plan, 'Add a temporary HSM, which makes AWS take a backup.', {
     zone,

@@ -56,7 +56,7 @@ function askForTrial(plan: Plan, { CustomKeyStoreId, CloudHsmClusterId }: Store)
 function keep(plan: Plan, target: string, stores: readonly StoreSafety[] | undefined): void {
   const warning = `Keep ${target}, because it may have the only copy of a KMS key's material.`;
   if (!plan.begin('keep')) return plan.add(`${warning} The steps above apply to it too.`);
-  plan.add(`${warning} No backup's date shows that the backup has a key.`);
+  plan.add(`${warning} A backup may have it too, but no output proves that.`);
   if (!stores) {
     return plan.add('Add the output of this command to the evidence, and review it again.', [
       formatLookup(plan, 'keyStores'),
@@ -85,14 +85,17 @@ interface Deletion extends Pick<StepOptions, 'until'> {
   readonly commands: readonly string[];
 }
 
-/** @throws Obstacle unless every KMS key that the cluster may have is safe or given up */
+/** The gate. It is open if every KMS key that the cluster may have is safe or given up. */
+export function findObstacle({ given }: Plan, target: string): Obstacle | undefined {
+  const atRisk = judgeDependentStores(given)?.filter((safety) => !isSafe(safety));
+  return atRisk?.length === 0 ? undefined : new Obstacle((plan) => keep(plan, target, atRisk));
+}
+
+/** @throws Obstacle if the gate is closed */
 function addDeletion(plan: Plan, { target, text, commands, ...options }: Deletion): void {
-  const stores = judgeDependentStores(plan.given);
-  if (!stores?.every(isSafe)) {
-    const atRisk = stores?.filter((safety) => !isSafe(safety));
-    throw new Obstacle((instead) => keep(instead, target, atRisk));
-  }
-  const grounds = stores.map(describeSafety).join('');
+  const obstacle = findObstacle(plan, target);
+  if (obstacle) throw obstacle;
+  const grounds = (judgeDependentStores(plan.given) ?? []).map(describeSafety).join('');
   plan.add(text + grounds, commands, { ...options, irreversible: true });
 }
 
@@ -105,6 +108,7 @@ const formatHsmDeletion = (plan: Plan): string[] => [
 export function deleteHsm(plan: Plan, text: string, id: string): void {
   const commands = [sh`HSM=${id}`, ...formatHsmDeletion(plan)];
   addDeletion(plan, { target: id, text, commands, until: '0' });
+  plan.state.hsmCount -= 1;
 }
 
 export function deleteCluster(plan: Plan, text: string): void {

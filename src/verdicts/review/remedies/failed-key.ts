@@ -1,29 +1,15 @@
 // Steps for a KMS key that has failed its trial. KMS's error code does not tell the causes apart.
 import { sh } from '../../../core/text/shell-words.js';
-import type { Item } from '../outputs.js';
+import { listDegraded } from '../case.js';
+import { startHsms } from './degraded-hsms.js';
+import { recoverMaterial } from './lost-material.js';
 import type { Plan } from './plan.js';
 
-const listDegraded = ({ given }: Plan): Item<'clusters'>['Hsms'] =>
-  given.cluster.Hsms.filter(({ State }) => State === 'DEGRADED');
-
 /** Only the daemon can see that a key's HSMs are down, so these steps are for Keyspan. */
-export function startHolders(plan: Plan): void {
-  if (!plan.begin('start HSMs')) return;
+export function reachHolders(plan: Plan): void {
   plan.requireSettled();
-  const degraded = listDegraded(plan);
-  plan.add(
-    'Delete no HSM, cluster or backup. Start the HSMs that are down. If one stays DEGRADED, ' +
-      'keyspan status says how else to get the material back. On AWS, you would ask its support.',
-    [
-      ...degraded.map(({ HsmId }) => sh`keyspan hsm start ${HsmId} --cluster ${plan.clusterId}`),
-      plan.describeCluster({ quoted: `"length(Clusters[0].Hsms[?State!='ACTIVE'])"` }),
-    ],
-    { until: '0' },
-  );
-  const { hsmsByZone } = plan.state;
-  for (const { AvailabilityZone: zone } of degraded) {
-    hsmsByZone.set(zone, (hsmsByZone.get(zone) ?? 0) + 1);
-  }
+  startHsms(plan);
+  recoverMaterial(plan);
 }
 
 export function examineFailedKey(plan: Plan, arn: string): void {
@@ -38,7 +24,7 @@ export function examineFailedKey(plan: Plan, arn: string): void {
       'which shows whether the cluster lacks the material. Copy its key-trials.json into the ' +
       'evidence, and review again for the steps that bring the material back.',
   );
-  const degraded = listDegraded(plan).map(({ HsmId }) => HsmId);
+  const degraded = listDegraded(plan.given.cluster).map(({ HsmId }) => HsmId);
   if (degraded.length > 0) {
     plan.add(
       `The material may also be on ${degraded.join(', ')}. Ask AWS's support ` +

@@ -1,15 +1,15 @@
-// Steps that add and replace HSMs.
-import { differs, isDead, listZones } from '../case.js';
+// Steps that add HSMs, and the choice of their zones.
+import { countByZone, isDead, listDegraded, listZones } from '../case.js';
 import { listDeletedSubnets, listFullSubnets } from '../network.js';
-import type { Item } from '../outputs.js';
-import { deleteHsm } from './deletion.js';
-import { LIST_ALL_KEYS } from './lookups.js';
-import { DeadEnd, type Plan } from './plan.js';
+import { DeadEnd, Obstacle, type Plan } from './plan.js';
 import { toIdentifier, variable } from './shell.js';
 import { sh, type Word } from '../../../core/text/shell-words.js';
 
 /** for each account and region, unless AWS has raised it */
 const DEFAULT_HSM_QUOTA = 6;
+
+export const countActive = ({ state }: Plan): number =>
+  [...state.hsmsByZone.values()].reduce((sum, count) => sum + count, 0);
 
 /** Frees addresses in a zone's subnet, if it is full. */
 export function freeAddresses(plan: Plan, zone: string): void {
@@ -65,12 +65,11 @@ export function makeRoom(plan: Plan, zone: string): void {
 /** Counts the HSMs of the region's other clusters too, if the evidence has them. */
 export function checkQuota(plan: Plan, added: number): void {
   const { evidence, cluster } = plan.given;
-  const planned = [...plan.state.hsmsByZone.values()].reduce((sum, count) => sum + count, 0);
   const others = evidence
     .listKnown('region')
     .filter(({ ClusterId }) => ClusterId !== cluster.ClusterId)
     .reduce((sum, { HsmCount }) => sum + HsmCount, 0);
-  const total = Math.max(planned, cluster.Hsms.length) + others + added;
+  const total = plan.state.hsmCount + others + added;
   if (total <= DEFAULT_HSM_QUOTA || !plan.begin(`quota of ${total}`)) return;
   plan.add(
     `Look up your quota of HSMs in Service Quotas. By default it is ${DEFAULT_HSM_QUOTA} in each ` +
@@ -78,14 +77,29 @@ export function checkQuota(plan: Plan, added: number): void {
   );
 }
 
+/** A refused request leaves nothing that the next review could see, so its step has the way on. */
+function describeOtherZones(plan: Plan, zone: string): string {
+  const { hsmsByZone } = plan.state;
+  if (hsmsByZone.size === 0 || hsmsByZone.has(zone)) return '';
+  // a third HSM in one zone would not make up for another zone
+  const others = sortZones(plan, listWorkingZones(plan)).filter(
+    (other) => other !== zone && (hsmsByZone.get(other) ?? 0) < 2,
+  );
+  if (others.length > 0) return ` If AWS refuses, use ${others.join(' or ')}, and review again.`;
+  const awaited = [zone, ...listFailedZones(plan)].join(' or ');
+  return ` If AWS refuses, wait until ${awaited} works, add it there, and review again.`;
+}
+
 /** @throws DeadEnd if all HSMs have failed, because a new one has no source for its keys */
 export function addHsm(plan: Plan, zone = findEmptiestZone(plan)): void {
   if (isDead(plan.given.cluster)) throw new DeadEnd('dead-hsms');
-  const { hsmsByZone } = plan.state;
+  const { hsmsByZone, hsmCount } = plan.state;
   makeRoom(plan, zone);
   const isCopyDue = plan.isOpen('no-remote-backup') || plan.isOpen('stale-remote-backup');
-  const isForBackup = isCopyDue && hsmsByZone.size > 0;
-  createHsm(plan, `Add an HSM in ${zone}.`, { zone, isForBackup });
+  // a backup from while an HSM is degraded may lack keys, and its deletion causes a better one
+  const isForBackup = isCopyDue && hsmCount > 0 && hsmCount === countActive(plan);
+  createHsm(plan, `Add an HSM in ${zone}.${describeOtherZones(plan, zone)}`, { zone, isForBackup });
+  plan.state.hsmCount += 1;
   if (hsmsByZone.size === 0 && plan.given.cluster.State !== 'UNINITIALIZED') {
     plan.add(
       'As root, configure the CLI again, and likewise each other client. They know only the ' +
@@ -102,54 +116,55 @@ export function listUsableZones({ given }: Plan): string[] {
   return listZones(given.cluster).filter((zone) => !deleted.includes(zone));
 }
 
-export function findEmptiestZone(plan: Plan): string {
+const countDegraded = ({ given }: Plan, zone: string): number =>
+  listDegraded(given.cluster).filter(({ AvailabilityZone }) => AvailabilityZone === zone).length;
+
+/**
+ * No output says that a zone is down. It counts as down if it has two degraded HSMs and no active
+ * one, while another zone works. That is what a failed replacement leaves behind.
+ */
+function listFailedZones(plan: Plan): string[] {
+  const active = countByZone(plan.given.cluster);
+  if (active.size === 0) return [];
+  return listUsableZones(plan).filter((zone) => !active.has(zone) && countDegraded(plan, zone) > 1);
+}
+
+export const listWorkingZones = (plan: Plan): string[] =>
+  listUsableZones(plan).filter((zone) => !listFailedZones(plan).includes(zone));
+
+/** Whether the cluster has a second zone, but every such zone is down. */
+export const lacksSecondZone = (plan: Plan): boolean =>
+  listFailedZones(plan).length > 0 && listWorkingZones(plan).length < 2;
+
+export function awaitZone(plan: Plan): void {
+  const zones = listFailedZones(plan).join(' or ');
+  if (!plan.begin('wait for a zone')) return plan.add(`This too must wait for ${zones}.`);
+  plan.add(
+    `Wait for ${zones}, where several HSMs have failed, and keep those. The cluster has no other ` +
+      'second zone. Once AWS Health shows no outage there, add an HSM with create-hsm, and ' +
+      'review again. If you cannot wait, restore the cluster in other subnets, as ' +
+      'docs/tutorials/a-key-store-runbook.md shows.',
+  );
+}
+
+/** @throws Obstacle unless two zones can have an active HSM, or no outage prevents that */
+export function requireSecondZone(plan: Plan): void {
+  if (lacksSecondZone(plan)) throw new Obstacle(awaitZone);
+}
+
+/** The emptiest comes first, and of equals, one that has lost an HSM. */
+function sortZones(plan: Plan, zones: readonly string[]): string[] {
   const countHsms = (zone: string): number => plan.state.hsmsByZone.get(zone) ?? 0;
-  return listUsableZones(plan).sort((a, b) => countHsms(a) - countHsms(b))[0] ?? 'ZONE';
-}
-
-function checkCoverage(plan: Plan): void {
-  const partial = plan.given.evidence
-    .listKnown('keys')
-    .find((key) => differs(key['key-info']?.['cluster-coverage']));
-  const example = partial ? `, as ${partial['key-reference']} was` : '';
-  plan.add(
-    'Have each crypto-user except kmsuser look up the cluster-coverage of their keys, with ' +
-      `${LIST_ALL_KEYS}. Its returned_key_count must equal its total_key_count. ` +
-      `If a key is missing or inconsistent${example}, stop here and ask AWS's support.`,
+  return zones.toSorted(
+    (a, b) => countHsms(a) - countHsms(b) || countDegraded(plan, b) - countDegraded(plan, a),
   );
 }
 
-export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): void {
-  const { HsmId, AvailabilityZone } = hsm;
-  const isEmpty = plan.given.cluster.State === 'UNINITIALIZED';
-  if (isEmpty) {
-    deleteHsm(plan, `Delete ${HsmId}. The cluster then needs a certificate for a new CSR.`, HsmId);
-    return addHsm(plan, AvailabilityZone);
-  }
-  if (isDead(plan.given.cluster)) throw new DeadEnd('dead-hsms');
-  if (plan.state.hsmsByZone.size === 0) {
-    return plan.add(
-      `Ask AWS's support, and keep ${HsmId}. No HSM is active, so it may hold keys that no ` +
-        'backup has.',
-    );
-  }
-  plan.add(
-    'AWS replaces an unhealthy HSM by itself. Check whether that has begun, and go on only ' +
-      'if it has not.',
-    [plan.describeCluster('Clusters[0].Hsms[].[HsmId,State,StateMessage]')],
-  );
-  addHsm(plan, AvailabilityZone);
-  checkCoverage(plan);
-  deleteHsm(
-    plan,
-    `Delete ${HsmId}, once no client's configuration has only its address. Keys that no ` +
-      'other HSM has are lost.',
-    HsmId,
-  );
-}
+const findEmptiestZone = (plan: Plan): string =>
+  sortZones(plan, listWorkingZones(plan))[0] ?? 'ZONE';
 
-export function watchDegradedCluster(plan: Plan): void {
-  plan.add("If the cluster stays DEGRADED although all its HSMs are active, ask AWS's support.", [
-    plan.describeCluster('Clusters[0].[State,StateMessage]'),
-  ]);
+/** For a temporary HSM. A zone without HSMs may be down, so it prefers one that is seen to work. */
+export function findProvenZone(plan: Plan): string {
+  const proven = listWorkingZones(plan).filter((zone) => plan.state.hsmsByZone.has(zone));
+  return sortZones(plan, proven)[0] ?? findEmptiestZone(plan);
 }

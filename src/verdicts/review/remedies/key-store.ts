@@ -15,7 +15,7 @@ import {
   requireWayBack,
   tellPassword,
 } from './connection.js';
-import { addHsm, freeAddresses, listUsableZones } from './hsms.js';
+import { addHsm, freeAddresses, listUsableZones, requireSecondZone } from './hsms.js';
 import { needsLookup } from './lookups.js';
 import { liftEnforcement } from './mtls.js';
 import { makePrivate, restoreOwnRules } from './network.js';
@@ -38,6 +38,7 @@ function ensureTwoZones(plan: Plan): void {
   const { hsmsByZone } = plan.state;
   // the first HSM is restored from the newest backup
   if (hsmsByZone.size === 0) rescueBackup(plan);
+  requireSecondZone(plan);
   while (hsmsByZone.size < Math.min(2, listUsableZones(plan).length)) addHsm(plan);
 }
 

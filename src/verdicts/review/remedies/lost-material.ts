@@ -2,20 +2,23 @@
 // guide does, would lose the keys that are newer than that backup.
 import { formatStage, RECOVERY } from '../../../core/recovery/runbook.js';
 import { sh, type Word } from '../../../core/text/shell-words.js';
+import { FINDINGS_SHOWN_MAX } from '../../../protocol/review-terms.js';
 import { findCluster, judgeCluster, traceAncestry } from '../ancestry.js';
 import {
   findOwner,
   formatTime,
   isCopy,
+  isElsewhere,
   isReady,
   listUsable,
   newestFirst,
+  takenAt,
   type Backup,
   type Case,
 } from '../case.js';
 import { canHaveLostKey, findSourceTime, listKeyIds } from '../key-coverage.js';
 import { findOwnStore } from '../stores.js';
-import { findTrial, type TriedKey } from '../tried-keys.js';
+import { findTrial, isHolderDown, type TriedKey } from '../tried-keys.js';
 import { fetchBackup } from './backups.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
@@ -41,7 +44,7 @@ function listLastBackups(given: Case, ancestor: string): Backup[] {
 function listLostKeys(given: Case): TriedKey[] {
   const store = findOwnStore(given);
   const trial = store && findTrial(given, store);
-  return trial?.keys.filter(({ Result }) => Result === 'missing') ?? [];
+  return trial?.keys.filter((key) => key.Result === 'missing' || isHolderDown(key)) ?? [];
 }
 
 interface Sources {
@@ -73,7 +76,7 @@ function hasInactiveHsm(given: Case, id: string): boolean {
   return cluster.ActiveHsmCount < cluster.HsmCount;
 }
 
-/** No output lists a backup's keys, so these are only the likeliest places. */
+/** No output lists a backup's keys, so these are only candidates. */
 function listSources(given: Case): Sources {
   const { ancestors } = traceAncestry(given);
   const clusters = ancestors.filter((id) => judgeCluster(given, id) === 'has HSMs');
@@ -89,41 +92,55 @@ const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
   lost.some((key) => canHaveLostKey(given, backup, key));
 
 /**
- * Chooses the backup that can have the most lost keys. Of equals, the cluster's own comes last,
- * because it helps only if the cluster once had the keys.
+ * The backups that can have lost keys, beginning with those that can have the most. No output says
+ * when a key was lost, and each later backup lacks it, so the cluster's own go from old to new.
+ * They follow those of its ancestors, because they help only if the cluster once had the keys.
  */
-function chooseBackup(given: Case, sources: Sources): Backup | undefined {
-  const { clusters, backups } = sources;
+function listCandidates(given: Case, sources: Sources): Backup[] {
+  const { clusters, backups, lost } = sources;
   const ofRunning = clusters.flatMap((id) => listLastBackups(given, id)).filter(isReady);
-  const own = listUsable(given, given.cluster.ClusterId);
-  const [best] = [...ofRunning, ...backups, ...own]
-    .map((backup) => ({
-      backup,
-      keys: sources.lost.filter((key) => canHaveLostKey(given, backup, key)),
-    }))
+  const own = listUsable(given, given.cluster.ClusterId)
+    // a copy adds nothing to its original, which comes first
+    .filter(
+      (backup, at, all) =>
+        !isCopy(backup) || all.findIndex((one) => takenAt(one) === takenAt(backup)) === at,
+    )
+    .toReversed();
+  return [...ofRunning, ...backups, ...own]
+    .map((backup) => ({ backup, keys: lost.filter((key) => canHaveLostKey(given, backup, key)) }))
     .filter(({ keys }) => keys.length > 0)
-    .sort((a, b) => b.keys.length - a.keys.length);
-  return best?.backup;
+    .sort((a, b) => b.keys.length - a.keys.length)
+    .map(({ backup }) => backup);
 }
 
 const isUndated = ({ CreationDate }: TriedKey): boolean => CreationDate === undefined;
 
+function nameCandidate(given: Case, backup: Backup): string {
+  const place = isElsewhere(backup, given) ? ', in another region' : '';
+  const time = formatTime(backup.CreateTimestamp);
+  return `${backup.BackupId} (of ${findOwner(backup)}, ${time}${place})`;
+}
+
 function describeBackup(given: Case, sources: Sources): string {
   const need = 'The backup must be from a time when its cluster had the material';
-  const backup = chooseBackup(given, sources);
-  if (!backup) {
+  const candidates = listCandidates(given, sources);
+  const [first] = candidates;
+  if (!first) {
     return sources.lost.some(isUndated)
       ? `${need}, and so newer than the CreationDate that describe-key shows for the key.`
       : `${need}, and the evidence lists none that is likely to have it.`;
   }
-  const { BackupId, CreateTimestamp } = backup;
-  const time = formatTime(CreateTimestamp);
   const others = sources.lost.filter(
-    (key) => !isUndated(key) && !canHaveLostKey(given, backup, key),
+    (key) => !isUndated(key) && !canHaveLostKey(given, first, key),
   );
-  const limit = others.length > 0 ? ` It cannot have ${listKeyIds(others)}.` : '';
-  const owner = findOwner(backup);
-  return `${need}. The likeliest is ${BackupId}, a backup of ${owner} from ${time}.${limit}`;
+  const limit = others.length > 0 ? ` ${first.BackupId} cannot have ${listKeyIds(others)}.` : '';
+  const names = candidates.slice(0, FINDINGS_SHOWN_MAX).map((one) => nameCandidate(given, one));
+  if (candidates.length === 1) return `${need}. The only candidate is ${names.join()}.${limit}`;
+  if (candidates.length > names.length) names.push(`and ${candidates.length - names.length} more`);
+  return (
+    `${need}, and no output shows when that ended. The candidates are, in order: ` +
+    `${names.join(', ')}.${limit} In Keyspan, keyspan key-store show looks inside them.`
+  );
 }
 
 const describeDegraded = ({ degraded }: Sources): string =>
@@ -168,7 +185,10 @@ function recoverByHand(plan: Plan, sources: Sources): void {
 function recoverWithRunbook(plan: Plan, sources: Sources, backup: Word | undefined): void {
   const running = sources.clusters.map((id) => describeRunning(plan.given, id)).join('');
   const places = describeBackup(plan.given, sources) + running + describeDegraded(sources);
-  const choice = backup ? '' : ' Go on only if you find such a backup, and set BACKUP to its id.';
+  const choice = backup
+    ? ''
+    : ' Set BACKUP to the id of the first such backup that you have not tried. If none is left, ' +
+      'skip the next step.';
   plan.add(`Delete no HSM, cluster or backup. ${places}${choice}`);
   plan.add(RECOVERY, [
     formatStage('recover', {
@@ -198,8 +218,10 @@ export function recoverMaterial(plan: Plan): void {
       doomed.map(({ BackupId }) => plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${BackupId}`)),
     );
   }
-  const chosen = chooseBackup(plan.given, sources);
-  const backup = chosen && fetchBackup(plan, chosen);
+  const [first, second] = listCandidates(plan.given, sources);
+  const fetched = first && fetchBackup(plan, first);
+  // a repeated review cannot see which backups were tried, so the reader chooses among several
+  const backup = second ? undefined : fetched;
   plan.only('by hand', () => recoverByHand(plan, sources));
   plan.only('runbook', () => recoverWithRunbook(plan, sources, backup));
 }

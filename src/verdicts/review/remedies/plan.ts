@@ -38,7 +38,10 @@ export interface PlannedState {
   readonly users: PlannedUser[] | undefined;
   /** without those that are unknown, or on which the HSMs disagree */
   readonly quorums: Partial<Record<Service, number>>;
+  /** the active HSMs */
   readonly hsmsByZone: Map<string, number>;
+  /** all HSMs, because each counts toward the quota */
+  hsmCount: number;
   readonly store: PlannedStore | undefined;
   /** whether mutual TLS is known to be enforced, at least on some HSMs */
   isEnforced: boolean;
@@ -90,6 +93,7 @@ export function readState(given: Case, open: ReadonlySet<string>): PlannedState 
     users: evidence.find('users')?.map(toPlannedUser),
     quorums: Object.fromEntries(values.filter(([, value]) => typeof value === 'number')),
     hsmsByZone: countByZone(cluster),
+    hsmCount: cluster.Hsms.length,
     store: toPlannedStore(given, open),
     open,
     isEnforced: evidence.listKnown('enforcement').some((level) => level !== 'none'),

@@ -20,7 +20,7 @@ import {
   repeatLaterChanges,
   resetKmsUser,
 } from './earlier-backup.js';
-import { findEmptiestZone, makeRoom } from './hsms.js';
+import { findProvenZone, makeRoom } from './hsms.js';
 import { lacksAny, needsLookup } from './lookups.js';
 import { liftEnforcement } from './mtls.js';
 import {
@@ -75,7 +75,7 @@ function restoreFreshBackup(plan: Plan): void {
   }
   if (!hasActiveHsm(plan)) return restoreBackup(plan, rescueBackup(plan));
   // both ways need room for a temporary HSM
-  makeRoom(plan, findEmptiestZone(plan));
+  makeRoom(plan, findProvenZone(plan));
   plan.only('runbook', () => runRestore(plan, undefined));
   // deleting the temporary HSM makes a newer backup, so the cluster must exist by then
   plan.only('by hand', () => takeBackup(plan, (backup) => createCluster(plan, backup)));

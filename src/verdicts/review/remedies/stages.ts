@@ -3,7 +3,7 @@ import { formatStage } from '../../../core/recovery/runbook.js';
 import type { Word } from '../../../core/text/shell-words.js';
 import { listZones } from '../case.js';
 import { listFullSubnets, listPublicSubnets } from '../network.js';
-import { listUsableZones } from './hsms.js';
+import { listWorkingZones } from './hsms.js';
 import { warnAboutClients } from './new-cluster.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
@@ -12,7 +12,7 @@ const nameCluster = ({ region, clusterId }: Plan) => ({ AWS_REGION: region, CLUS
 
 function canKeepSubnets(plan: Plan): boolean {
   const { given, state } = plan;
-  const { length } = listUsableZones(plan);
+  const { length } = listWorkingZones(plan);
   if (length < 2 || length < listZones(given.cluster).length) return false;
   if (state.store?.error === 'SUBNET_NOT_FOUND') return false;
   return listPublicSubnets(given).length === 0 && listFullSubnets(given).length === 0;

@@ -1,7 +1,7 @@
 // Steps that spread a cluster over zones.
 import { countSurvivors } from '../case.js';
 import { deleteCluster, deleteHsm } from './deletion.js';
-import { addHsm, createHsm, listUsableZones } from './hsms.js';
+import { addHsm, createHsm, listUsableZones, requireSecondZone } from './hsms.js';
 import { checkClusterQuota, createCluster, NEW_CLUSTER } from './new-cluster.js';
 import { needsActiveHsm, type Plan } from './plan.js';
 import { moveToOtherSubnets } from './replacement.js';
@@ -9,6 +9,7 @@ import { variable } from './shell.js';
 
 export function addSecondZone(plan: Plan): void {
   if (listUsableZones(plan).length < 2) return moveToOtherSubnets(plan);
+  requireSecondZone(plan);
   if (plan.state.hsmsByZone.size < 2) addHsm(plan);
 }
 
@@ -18,6 +19,7 @@ export function addSpareHsms(plan: Plan): void {
     moveToOtherSubnets(plan);
     return plan.add('Give the new cluster one HSM in each of three zones, or two in each of two.');
   }
+  requireSecondZone(plan);
   while (countSurvivors(plan.state.hsmsByZone) < 2) addHsm(plan);
 }
 
