@@ -77,13 +77,10 @@ export async function collectStatus(
   const isDiskStuck = context.store.disk?.isStuck === true;
   const health =
     state === 'READY' && isDiskStuck ? 'UNAVAILABLE' : computeState(state, cluster?.hsms);
+  const { keyTroubles } = troubles;
   // KMS closes before the operator socket does
   const isKmsOpen = kms && context.state() !== 'STOPPING';
-  const summaries = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
-  const { keyStores, keyTroubles } = await fitToQuorums(
-    { keyStores: summaries, keyTroubles: troubles.keyTroubles },
-    hsms.clusters.all,
-  );
+  const keyStores = isKmsOpen ? summarizeKeyStores(kms, hsms, context, troubles) : [];
   const status: InstallationStatus = {
     state: health === 'READY' && isLoss(change.homeChange) ? 'DEGRADED' : health,
     version,
@@ -105,7 +102,8 @@ export async function collectStatus(
     remote: listRemoteListeners(context),
     endpoints,
   };
-  return context.describeMachines?.(status) ?? status;
+  const fitted = await fitToQuorums(status, hsms.clusters.all);
+  return context.describeMachines?.(fitted) ?? fitted;
 }
 
 async function countActiveFaults(context: DaemonContext, hsms: ServedClusters): Promise<number> {

@@ -10,20 +10,19 @@ import {
   findTrouble,
   type KeyStoreSummary,
 } from '../protocol/keyspan/key-stores.js';
+import type { InstallationStatus } from '../protocol/keyspan/operator.js';
 
-interface Advised {
-  readonly keyStores: readonly KeyStoreSummary[];
-  readonly keyTroubles: readonly KeyTrouble[];
+function needsUserChange(
+  { cluster, clusters }: InstallationStatus,
+  store: KeyStoreSummary,
+): boolean {
+  if (findKmsUserChange(store.error ?? '') ?? findTrouble(store, 'login-refused')) return true;
+  const shown = [cluster ?? [], clusters].flat().find(({ id }) => id === store.cluster);
+  return shown?.hsms.some(({ kmsUserLocked }) => kmsUserLocked) ?? false;
 }
 
-/** Only the HSMs know the quorum, so they are asked only if the answer changes the advice. */
-async function needsApproval(
-  store: KeyStoreSummary,
-  clusters: readonly ServedCluster[],
-): Promise<boolean> {
-  const cluster = clusters.find(({ id }) => id === store.cluster);
-  const needsChange = findKmsUserChange(store.error ?? '') ?? findTrouble(store, 'login-refused');
-  if (!cluster || !needsChange) return false;
+async function hasUserQuorum(cluster: ServedCluster | undefined): Promise<boolean> {
+  if (!cluster) return false;
   const deadline = deadlineIn(LIMITS.status_search_wait_ms);
   return await within(quorumValues(cluster.members), deadline, 'reading the quorum values').then(
     ({ user }) => user !== 1,
@@ -32,12 +31,18 @@ async function needsApproval(
   );
 }
 
+/** Only the HSMs know the quorum, so they are asked only if the answer changes the advice. */
 export async function fitToQuorums(
-  { keyStores, keyTroubles }: Advised,
+  status: InstallationStatus,
   clusters: readonly ServedCluster[],
-): Promise<Advised> {
-  const answers = await Promise.all(keyStores.map((store) => needsApproval(store, clusters)));
-  const guarded = keyStores.filter((_, at) => answers[at]);
+): Promise<InstallationStatus> {
+  const { keyStores = [], keyTroubles } = status;
+  const broken = keyStores.filter((store) => needsUserChange(status, store));
+  const answers = await Promise.all(
+    broken.map((store) => hasUserQuorum(clusters.find(({ id }) => id === store.cluster))),
+  );
+  const guarded = broken.filter((_, at) => answers[at]);
+  if (guarded.length === 0) return status;
   const fit = (trouble: KeyTrouble): KeyTrouble => {
     const store = guarded.find(({ id }) => id === trouble.keyStore);
     if (!store || trouble.cause !== 'login-refused') return trouble;
@@ -52,5 +57,9 @@ export async function fitToQuorums(
     ...(store.troubles && { troubles: store.troubles.map(fit) }),
     ...(guarded.includes(store) && { needsApproval: true }),
   });
-  return { keyStores: keyStores.map(mark), keyTroubles: keyTroubles.map(fit) };
+  return {
+    ...status,
+    keyStores: keyStores.map(mark),
+    ...(keyTroubles && { keyTroubles: keyTroubles.map(fit) }),
+  };
 }

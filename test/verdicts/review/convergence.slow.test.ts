@@ -1,6 +1,5 @@
 // @module-tag aws-cli
 // @module-tag jq
-// @module-tag long
 // Two histories of convergence.test.ts, with a daemon and the real clients.
 import { expect, test } from 'vitest';
 import { packageFile } from '../../../src/core/package-file.js';
@@ -43,6 +42,14 @@ async function followToTheEnd(cluster: ReviewedCluster): Promise<string[]> {
 const findHsm = async ({ account, id }: ReviewedCluster, zone: string): Promise<string> =>
   (await account.cluster(id)).Hsms.find((hsm) => hsm.AvailabilityZone === REGION + zone).HsmId;
 
+async function expectAdviceToReview(cluster: ReviewedCluster): Promise<void> {
+  for (const words of [['status'], ['key-store', 'show', 'ours']]) {
+    const output = await cluster.keyspan(...words);
+    expect(output).toContain(`cluster review ${cluster.id}`);
+    expect(output).not.toContain('--reset-password');
+  }
+}
+
 test('a dead HSM, and a locked kmsuser under a quorum', MANY_STEPS, async () => {
   const cluster = await ReviewedCluster.start();
   await cluster.createStore();
@@ -67,14 +74,11 @@ test('a dead HSM, and a locked kmsuser under a quorum', MANY_STEPS, async () => 
   });
 
   await step('no advice needs --reset-password, which a quorum refuses', async () => {
-    await cluster.switchStore('Disconnect');
     await cluster.lock('kmsuser');
+    await expectAdviceToReview(cluster);
+    await cluster.switchStore('Disconnect');
     expect(await cluster.switchStore('Connect')).toBe('USER_LOCKED_OUT');
-    for (const words of [['status'], ['key-store', 'show', 'ours']]) {
-      const output = await cluster.keyspan(...words);
-      expect(output).toContain(`cluster review ${cluster.id}`);
-      expect(output).not.toContain('--reset-password');
-    }
+    await expectAdviceToReview(cluster);
     expect(await followToTheEnd(cluster)).toEqual(['change-password']);
   });
   await cluster.expectWorking();
@@ -86,9 +90,12 @@ test('the only two HSMs that have a KMS key never return', MANY_STEPS, async () 
   await cluster.account.createHsm(cluster.id);
   const all = await cluster.account.active(cluster.id, 3);
   const { HsmId: survivor } = all.find(({ HsmId }) => !holders.includes(HsmId));
+  await cluster.createStore();
   await cluster.account.daemon.waitUntilIdle();
   await cluster.hsms.ask('HsmStop', { id: survivor });
-  await cluster.createStore();
+  const created = await cluster.kms('CreateKey', { ...cluster.store, Origin: 'AWS_CLOUDHSM' });
+  const { KeyId } = created.KeyMetadata;
+  const { CiphertextBlob } = await cluster.kms('Encrypt', { KeyId, Plaintext: 'b3Jk' });
   await cluster.backUp();
   for (const id of holders) await cluster.hsms.ask('HsmStop', { id });
   await cluster.hsms.ask('HsmStart', { id: survivor });
@@ -98,5 +105,6 @@ test('the only two HSMs that have a KMS key never return', MANY_STEPS, async () 
 
   const changes = await followToTheEnd(cluster);
   expect(changes).toEqual(['recover', 'create-hsm', 'delete-hsm', 'delete-hsm']);
+  expect(await cluster.kms('Decrypt', { CiphertextBlob })).toMatchObject({ Plaintext: 'b3Jk' });
   await cluster.expectWorking();
 });
