@@ -157,7 +157,7 @@ export async function fetchHsmStatus(member: Member): Promise<HsmStatus> {
     keys: info?.keys ?? null,
     ...(supervisor.reason === undefined ? {} : { reason: supervisor.reason }),
     ...(supervisor.lacksProgram && { lacksProgram: true }),
-    ...(info?.lockedUsers?.includes(KMS_USER.username) && { kmsUserLocked: true }),
+    ...(info?.lockedUsers.includes(KMS_USER.username) && { kmsUserLocked: true }),
   };
 }
 

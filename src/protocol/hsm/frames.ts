@@ -409,8 +409,7 @@ export interface HsmResults
     readonly device: Device;
     readonly keys: number;
     readonly users: number;
-    /** absent if the HSM runs Keyspan 0.18.0 or earlier */
-    readonly lockedUsers?: readonly string[];
+    readonly lockedUsers: readonly string[];
     readonly sessions: number;
     readonly hotKeys: number;
     readonly epoch: number;
