@@ -95,9 +95,7 @@ test('a clock, a region and a secret each get their own reason, and a baseline',
   expect(early).toMatch(/signed at the wrong time[^]*signed for the region "local"/);
   expect(early).not.toMatch(/keyspan env|credentials were refused|saw too little/);
   expect(ofRun).toMatch(/Signature expired.*\n.*real time[^]*real region[^]*keyspan env/);
-  expect(stdout).toMatch(
-    /1 finding[^]*refused credentials \(access key test\)[^]*no new findings/,
-  );
+  expect(stdout).toMatch(/1 finding[^]*refused credentials \(access key test\)[^]*no new findings/);
   expect(stdout).not.toContain('exit code is 1 because Keyspan');
 });
 

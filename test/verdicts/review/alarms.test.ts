@@ -164,7 +164,7 @@ test.each(SAVED)('the cluster of %s is recognized as one in Keyspan', async (fol
   const files = readFolder(packageFile(`test/vectors/${folder}`));
   const result = await reviewCluster({ files, nowMs: NOW });
   expect(findRule(result).result).toBe('not applicable');
-  expect(formatReview(result)).toMatch(/^monitoring +untested/m);
+  expect(formatReview(result, { all: true })).toMatch(/^monitoring +untested/m);
   const added = { name: 'alarms.json', text: JSON.stringify(page([])), atMs: NOW };
   const withOutput = await reviewCluster({ files: [...files, added], nowMs: NOW });
   expect(findRule(withOutput).result).toBe('advice');
