@@ -53,7 +53,7 @@ export function adviseOnHsms(cluster: string, hsms: readonly ObservedHsm[]): Hsm
     ...Array.from(machines, (name) => `Start Keyspan on the machine ${name}.`),
     ...needing('time').map(({ id }) => `Wait until Keyspan has made ${id} ACTIVE.`),
     ...needing('repair').map(adviseRepair),
-    ...(mayWipe ? absent.map(offerWipe) : []),
+    ...(mayWipe ? [offerRecovery(cluster), ...absent.map(offerWipe)] : []),
   ];
   const revivals = absent.flatMap((hsm) => findRevival(hsm)?.command ?? []);
   const restart = stranded.length > 0 ? [sh`keyspan restart`] : [];
@@ -73,6 +73,10 @@ export const describeLostProgram = (hsms: readonly Pick<ObservedHsm, 'id'>[]): s
 const adviseRepair = ({ id }: ObservedHsm): string =>
   `${id} cannot start, and the list of HSMs says why. ` +
   'Remove the cause, and Keyspan starts it again.';
+
+const offerRecovery = (cluster: string): string =>
+  'If keys are missing, first bring back what the backups have, with ' +
+  `${inlineSh`keyspan cluster recover-lost --cluster ${cluster}`}.`;
 
 const offerWipe = ({ id }: ObservedHsm): string =>
   `If the token of ${id} is gone for good, ` +

@@ -2,7 +2,13 @@
 import { findRevival, type AdviceStep } from '../advice.js';
 import { formatOptions, inlineSh, sh } from '../text/shell-words.js';
 import { describeLostProgram } from './hsm-advice.js';
-import type { ClosedSource, HsmEvidence, RecoveryPlan, TokenFinding } from './recovery-rule.js';
+import type {
+  ClosedSource,
+  HsmEvidence,
+  PlanForAbsent,
+  RecoveryPlan,
+  TokenFinding,
+} from './recovery-rule.js';
 
 /** What to do when every token is gone and the store is shared, which rules out `up --recover`. */
 export const RECOVERY_WITH_ETCD =
@@ -51,10 +57,10 @@ export function adviseOnPlan(plan: RecoveryPlan, context: AdviceContext): Advice
     case 'wait': {
       const revivals = new Set(plan.hsms.map((hsm) => findRevival(hsm)?.command ?? listHsms));
       const commands = context.isDown ? [sh`keyspan up --recover`] : revivals;
-      return advise(describeAbsent(plan.hsms), ...commands);
+      return advise(describeAbsent(plan, recoverLost), ...commands);
     }
     case 'fix-hsms':
-      return advise(`${describeAbsent(plan.hsms)} ${adviseOnFailing(plan.hsms)}`, listHsms);
+      return advise(`${describeAbsent(plan, recoverLost)} ${adviseOnFailing(plan.hsms)}`, listHsms);
     case 'examine-tokens':
       return advise(EXAMINE_TOKENS, sh`keyspan up --recover`);
     case 'leave-etcd':
@@ -119,9 +125,16 @@ const RECOVER_FROM_FILE = sh`keyspan up --recover --backup-file FILE`;
 export const describeUnreadable = (backups: readonly string[]): string =>
   `These backups cannot be read, and may have it: ${backups.join(', ')}.`;
 
-function describeAbsent(hsms: readonly HsmEvidence[]): string {
+function describeAbsent({ hsms, alternative }: PlanForAbsent, recoverLost: string): string {
   const states = hsms.map(({ id, state }) => `${id} is ${state}`);
-  return `An HSM that is down may have it: ${states.join(', ')}.`;
+  const absent = `An HSM that is down may have it: ${states.join(', ')}.`;
+  if (!alternative) return absent;
+  if (alternative.step === 'search') {
+    return `A backup may have it, so first run \`${recoverLost}\`. ${absent}`;
+  }
+  const subject = alternative.hasAll ? 'It' : 'Some of it';
+  const sources = alternative.sources.join(' and ');
+  return `${absent} ${subject} is also in ${sources}, and \`${recoverLost}\` brings it back.`;
 }
 
 function adviseOnFailing(hsms: readonly HsmEvidence[]): string {

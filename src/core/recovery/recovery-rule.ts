@@ -64,20 +64,30 @@ export interface RecoveryEvidence {
   readonly loss?: LossEvidence | undefined;
 }
 
+interface PlanToCopy {
+  readonly step: 'copy-keys';
+  readonly sources: readonly string[];
+  readonly hasAll: boolean;
+}
+
+export interface PlanForAbsent {
+  readonly step: 'restart-daemon' | 'start-hsms' | 'wait' | 'fix-hsms';
+  readonly hsms: readonly HsmEvidence[];
+  /** a harmless way to the keys that does not need those HSMs */
+  readonly alternative?: PlanToCopy | { readonly step: 'search' };
+}
+
 /** The next step. Of these, `replace-hsms`, `revert` and `give-up` cannot be undone. */
 export type RecoveryPlan =
   | { readonly step: 'none' | 'add-hsm' | 'examine-tokens' | 'leave-etcd' }
-  | {
-      readonly step: 'restart-daemon' | 'start-hsms' | 'wait' | 'fix-hsms';
-      readonly hsms: readonly HsmEvidence[];
-    }
+  | PlanForAbsent
   | { readonly step: 'fix-machine' | 'adopt-store'; readonly reason: string }
   | { readonly step: 'fix-access'; readonly tokens: readonly TokenFinding[] }
   | { readonly step: 'open-sources'; readonly closed: readonly ClosedSource[] }
   | { readonly step: 'supply-backup'; readonly unreadable: readonly string[] }
   | { readonly step: 'replace-hsms'; readonly origin: RestoreOrigin }
   | { readonly step: 'confirm-loss' | 'search' | 'revert' | 'give-up' }
-  | { readonly step: 'copy-keys'; readonly sources: readonly string[]; readonly hasAll: boolean }
+  | PlanToCopy
   | {
       readonly step: 'put-backups-back';
       readonly unreadable: readonly string[];
@@ -93,7 +103,7 @@ export function planRecovery(evidence: RecoveryEvidence): RecoveryPlan {
 }
 
 /** An HSM that may still come into service may have every key. */
-function planForAbsent(all: readonly HsmEvidence[]): RecoveryPlan | undefined {
+function planForAbsent(all: readonly HsmEvidence[]): PlanForAbsent | undefined {
   const hsms = all.filter(({ health }) => health !== 'serving');
   const stranded = hsms.filter(({ lacksProgram }) => lacksProgram);
   if (stranded.length > 0) return { step: 'restart-daemon', hsms: stranded };
@@ -127,14 +137,19 @@ function planForOutage(evidence: RecoveryEvidence): RecoveryPlan {
 function planForLoss({ hsms, oldStore }: RecoveryEvidence, loss: LossEvidence): RecoveryPlan {
   const { sources, hasAll, unreadableBackups, closedSources } = loss;
   const forAbsent = planForAbsent(hsms);
-  if (forAbsent) return forAbsent;
+  const copy = sources.length > 0 && ({ step: 'copy-keys', sources, hasAll } as const);
+  if (forAbsent)
+    return { ...forAbsent, ...(copy && oldStore === undefined && { alternative: copy }) };
   if (oldStore !== undefined) return { step: 'adopt-store', reason: oldStore };
   if (!loss.isConfirmed) return { step: 'confirm-loss' };
-  if (sources.length > 0) return { step: 'copy-keys', sources, hasAll };
+  if (copy) return copy;
 
   const failing = hsms.filter(({ health }) => health === 'failing');
-  if (failing.length > 0) return { step: 'fix-hsms', hsms: failing };
-  if (!loss.isSearched) return { step: 'search' };
+  const search = !loss.isSearched && ({ step: 'search' } as const);
+  if (failing.length > 0) {
+    return { step: 'fix-hsms', hsms: failing, ...(search && { alternative: search }) };
+  }
+  if (search) return search;
   if (closedSources.length > 0) return { step: 'open-sources', closed: closedSources };
   const lastResort = loss.hasEarlierVersions ? 'revert' : 'give-up';
   if (unreadableBackups.length === 0) return { step: lastResort };

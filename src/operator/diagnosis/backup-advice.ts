@@ -34,6 +34,9 @@ export function adviseCopy(store: PlacedStore, cluster: string, backup: Word): R
   };
 }
 
+export const formatUndelete = ({ id, region }: Holder): string =>
+  sh`keyspan aws cloudhsmv2 restore-backup --backup-id ${id} --region ${region}`;
+
 /** @param use what to do with the backup once it is READY, and in the store's region */
 export function prepareBackup(
   store: PlacedStore,
@@ -41,13 +44,12 @@ export function prepareBackup(
   use: Required<Remedy>,
 ): Required<Remedy> {
   const { id, region, deleteAt, isReady } = backup;
-  const undelete = sh`keyspan aws cloudhsmv2 restore-backup --backup-id ${id} --region ${region}`;
   const first =
     deleteAt === undefined
       ? { advice: isReady ? [] : ['Wait until it is READY.'], commands: [] }
       : {
           advice: [`It will be deleted at ${deleteAt}, so restore it first.`],
-          commands: [undelete],
+          commands: [formatUndelete(backup)],
         };
   const then =
     region === store.region

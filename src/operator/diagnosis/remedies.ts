@@ -24,7 +24,7 @@ import { listRestoreCommands } from '../../protocol/keyspan/key-stores.js';
 import { adviseOnPlan, describeUnreadable } from '../../core/recovery/recovery-advice.js';
 import { planRecovery, type RecoveryPlan } from '../../core/recovery/recovery-rule.js';
 import { formatEndOfEnforcement } from '../../core/recovery/mtls-advice.js';
-import { adviseRestore, preferRegion } from './backup-advice.js';
+import { adviseRestore, formatUndelete, preferRegion } from './backup-advice.js';
 import { areOldVersions } from '../../aws/kms/keys/lost-versions.js';
 
 interface NamedStore {
@@ -84,7 +84,7 @@ function explain(cause: ClusterCause, backing: Backing, keys: readonly AffectedK
     case 'holder-down':
       return {
         reason: `${unusable}: no active HSM of ${cluster.id} has the material.`,
-        ...toRemedy(planForKeys(backing, keys), cluster),
+        ...adviseOnHolders(backing, keys),
       };
     case 'material-lost':
       return {
@@ -165,6 +165,18 @@ function planForKeys({ cluster, losses }: Backing, keys: readonly AffectedKey[])
   const live = wanted.filter((key) => cluster.ledger.get(key)?.state === 'live');
   const loss = { ...summarizeSearches(live, losses?.recall(cluster) ?? {}), isConfirmed };
   return planRecovery({ ...observeCluster(cluster), loss });
+}
+
+/** A backup that is being deleted may be gone before the HSMs are known to be lost. */
+function adviseOnHolders(backing: Backing, keys: readonly AffectedKey[]): Remedy {
+  const { cluster, losses } = backing;
+  const { advice, commands } = toRemedy(planForKeys(backing, keys), cluster);
+  const holders = losses?.recall(cluster).backups?.holders ?? [];
+  const best = listHsmKeys(keys).flatMap((key) => holders.find((one) => one.keys.has(key)) ?? []);
+  const undeletions = [...new Set(best)]
+    .filter(({ deleteAt }) => deleteAt !== undefined)
+    .map((backup) => `To keep ${backup.id}, run \`${formatUndelete(backup)}\`.`);
+  return { advice: [advice, ...undeletions].join(' '), commands };
 }
 
 function adviseOnLoss(backing: Backing, keys: readonly AffectedKey[]): Remedy {

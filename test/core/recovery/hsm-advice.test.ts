@@ -51,6 +51,10 @@ test.each([
   expect(advise(...states)?.advice?.includes('hsm wipe hsm-0')).toBe(isOffered);
 });
 
+test('the backups are offered before a wipe', () => {
+  expect(advise('FAILED', 'ACTIVE')?.advice).toMatch(/recover-lost --cluster cluster-x.*hsm wipe/);
+});
+
 test.each(['STARTING', 'FAILED'])(
   'a %s HSM on a machine that is down needs its machine',
   (state) => {

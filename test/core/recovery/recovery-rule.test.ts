@@ -196,3 +196,15 @@ test.each([
   expect(plan).toEqual({ step: 'restart-daemon', hsms: [stranded] });
   expect(adviseOnPlan(plan, { cluster: undefined }).commands).toEqual(['keyspan restart']);
 });
+
+const adviseOn = (evidence) => adviseOnPlan(planRecovery(evidence), { cluster: undefined }).text;
+
+test.each(['stopped', 'starting', 'failing'])('a backup is named while an HSM is %s', (health) => {
+  expect(adviseOn(loss(FOUND, health))).toContain('in backup-1');
+  expect(adviseOn(loss({}, health))).not.toContain('recover-lost');
+  expect(adviseOn({ ...loss(FOUND, health), ...OLD })).not.toContain('recover-lost');
+});
+
+test('until the backups have been searched, that search comes before a wipe', () => {
+  expect(adviseOn(loss({ isSearched: false }, 'failing'))).toMatch(/recover-lost.*hsm wipe/);
+});
