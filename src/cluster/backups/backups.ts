@@ -76,7 +76,7 @@ export class Backups implements AsyncDisposable {
   readonly turns = new KeyedQueue<BackupId>();
   readonly #options: BackupsOptions;
   readonly #records: WatchCache<BackupRecord>;
-  readonly #watermarks = new Map<BackupId, number>();
+  readonly #heads = new Map<BackupId, Pick<BackupHead, 'stamp' | 'epoch'>>();
 
   private constructor(options: BackupsOptions, records: WatchCache<BackupRecord>) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class Backups implements AsyncDisposable {
     );
     const backups = new Backups(options, records);
     await backups.#sweep(files);
-    for (const { id } of backups.all()) await backups.#readWatermark(id);
+    for (const { id } of backups.all()) await backups.#readHead(id);
     return backups;
   }
 
@@ -109,13 +109,22 @@ export class Backups implements AsyncDisposable {
   }
 
   #withWatermark(record: BackupRecord): BackupRecord {
-    const watermark = this.#watermarks.get(record.id);
+    const watermark = this.#heads.get(record.id)?.stamp;
     return watermark === undefined ? record : { ...record, watermark };
   }
 
-  async #readWatermark(id: BackupId): Promise<void> {
+  async #readHead(id: BackupId): Promise<void> {
     const head = await readBackupHead(this.getPath(id), this.getSealing(id));
-    if (head) this.#watermarks.set(id, head.stamp);
+    if (head) this.#noteHead(id, head);
+  }
+
+  #noteHead(id: BackupId, { stamp, epoch }: BackupHead): void {
+    this.#heads.set(id, { stamp, epoch });
+  }
+
+  /** The epoch of the cluster when the backup was taken, if its file can be read. */
+  findEpoch(id: BackupId): number | undefined {
+    return this.#heads.get(id)?.epoch;
   }
 
   getPath(id: BackupId): string {
@@ -163,7 +172,7 @@ export class Backups implements AsyncDisposable {
     try {
       found = await write(id);
       await this.#flushFile(id);
-      await this.#readWatermark(id);
+      await this.#readHead(id);
     } catch (error) {
       await this.remove(id);
       throw error;
@@ -219,7 +228,7 @@ export class Backups implements AsyncDisposable {
   async keepOverdue(getRetentionDays: (cluster: ClusterId) => number | undefined): Promise<void> {
     const { simulated, rewound } = this.#options;
     for (const { id } of listOverdue(this.all(), simulated(), getRetentionDays, rewound())) {
-      const hasFile = this.#watermarks.has(id);
+      const hasFile = this.#heads.has(id);
       if (hasFile) await this.#changeIfPresent(id, { neverExpires: true, deleteMs: null });
     }
   }
@@ -244,7 +253,7 @@ export class Backups implements AsyncDisposable {
     if (!isEphemeral(home)) await flushPath(home.backups);
     const keys = [KEYSPACE.backup(id), KEYSPACE.resourceTags(id)];
     await this.#commit({ compares: [], writes: keys.map((key) => ({ op: 'delete', key })) });
-    this.#watermarks.delete(id);
+    this.#heads.delete(id);
   }
 
   /**
@@ -359,7 +368,7 @@ export class Backups implements AsyncDisposable {
         clusters.find((cluster) => cluster.id === head.cluster) ??
         originals.find((backup) => backup.cluster === head.cluster) ??
         fallback;
-      this.#watermarks.set(id, head.stamp);
+      this.#noteHead(id, head);
       const readyMs = Math.floor(steady());
       const value = encodeBackup({
         ...this.#describe(head, place),

@@ -68,3 +68,23 @@ test('the event finishes if its backup fails or is late, and the backup follows'
   expect(countBackups()).toBeGreaterThan(before);
   expect(jobs.explainStop(fixture.own.id)).toBeUndefined();
 });
+
+test('a start takes the backup that a change has missed, and no other', async () => {
+  const restart = async (): Promise<void> => {
+    await fixture.close();
+    await fixture.open();
+    fixture.parts.jobs.start();
+    await settle();
+  };
+  for (const change of [add, remove]) {
+    const before = countBackups();
+    await fixture.parts.jobs[Symbol.asyncDispose]();
+    await change();
+    fixture.clock.nowMs += 1;
+    await restart();
+    expect(countBackups()).toBe(before + 1);
+  }
+  const before = countBackups();
+  await restart();
+  expect(countBackups()).toBe(before);
+}, 120_000);

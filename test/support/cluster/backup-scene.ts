@@ -118,6 +118,7 @@ export class BackupScene {
       all: () => this.records,
       getPath: (id: BackupId) => id,
       getSealing: () => undefined,
+      findEpoch: () => undefined,
       read: async (id: BackupId) => ({ keys: this.#files.get(id) }),
       add: async (of: BackupRecord, write: (id: BackupId) => Promise<void>, readyMs: number) => {
         const record = { ...of, id: newBackupId(), readyMs };
