@@ -223,6 +223,8 @@ export function serviceHandlers(
       events,
       async () => {
         await kms.jobs.runDueJobs();
+        // now, because a key's deletion may be cancelled before the next purge
+        await parts.hsms.jobs.purge.restoreNeeded();
         // a cluster that is deleted meanwhile has nothing left to wait for
         await Promise.allSettled(control.present().map((cluster) => cluster.waitForDiscards()));
       },

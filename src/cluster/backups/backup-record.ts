@@ -96,6 +96,9 @@ export function shownBackupState(
 export const isComplete = ({ readyMs, deleteMs }: BackupRecord): boolean =>
   readyMs !== null && deleteMs === null;
 
+/** Whether `Backups.remove` has begun, so that the file may be gone. */
+export const isBeingRemoved = ({ deleteMs }: BackupRecord): boolean => deleteMs === 0;
+
 /** The fields that determine the order of backups. */
 export type BackupSortKey = Pick<BackupRecord, 'id' | 'createdMs' | 'rewoundMs'>;
 

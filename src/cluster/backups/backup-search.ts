@@ -7,7 +7,12 @@ import { LIMITS } from '../../core/limits.js';
 import { BoundedMap } from '../../core/memo.js';
 import { toFileError } from '../../core/text/input-file.js';
 import type { HoldingBackup } from '../../protocol/keyspan/repair-actions.js';
-import { newestFirst, shownBackupState, type BackupRecord } from './backup-record.js';
+import {
+  isBeingRemoved,
+  newestFirst,
+  shownBackupState,
+  type BackupRecord,
+} from './backup-record.js';
 import type { Backups } from './backups.js';
 import type { OpenedBackup } from './restoring.js';
 import type { ClosedSource } from '../../core/recovery/recovery-rule.js';
@@ -35,6 +40,8 @@ export interface Question {
   readonly wanted: readonly HsmKeyId[];
   readonly isCandidate: (backup: BackupRecord) => boolean;
   readonly listEarlier?: (backup: OpenedBackup) => Iterable<HsmKeyId>;
+  /** whether to include the DELETED backups that the purge has not removed yet */
+  readonly includesUnpurged?: boolean;
 }
 
 interface Answer {
@@ -64,10 +71,9 @@ export class BackupSearch {
   }
 
   /** The complete backups that qualify, including those that are being deleted. Best first. */
-  list(isCandidate: Question['isCandidate']): BackupRecord[] {
+  list(isCandidate: Question['isCandidate'], among = this.#backups.present()): BackupRecord[] {
     const isDoomed = ({ deleteMs }: BackupRecord): number => Number(deleteMs !== null);
-    return this.#backups
-      .present()
+    return among
       .filter((backup) => backup.readyMs !== null && isCandidate(backup))
       .sort((a, b) => isDoomed(a) - isDoomed(b) || newestFirst(a, b));
   }
@@ -115,8 +121,11 @@ export class BackupSearch {
     return find();
   }
 
-  #listFor({ wanted, isCandidate }: Question): BackupRecord[] {
-    return wanted.length > 0 ? this.list(isCandidate) : [];
+  #listFor({ wanted, isCandidate, includesUnpurged }: Question): BackupRecord[] {
+    if (wanted.length === 0) return [];
+    if (!includesUnpurged) return this.list(isCandidate);
+    const unpurged = this.#backups.all().filter((backup) => !isBeingRemoved(backup));
+    return this.list(isCandidate, unpurged);
   }
 
   async #ask(id: BackupId, question: Question, name: string): Promise<Answer> {

@@ -4,6 +4,7 @@ import type { Logger } from '../../core/logs/log.js';
 import {
   excess,
   expired,
+  isBeingRemoved,
   listEnds,
   listPossiblyLatest,
   type BackupEnd,
@@ -11,13 +12,15 @@ import {
 } from '../backups/backup-record.js';
 import type { Member } from '../records/member.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { listLastCopies } from './last-copies.js';
+import { listGivenUpCopies, listLastCopies } from './last-copies.js';
 import type { BackupRequestsOptions } from './backup-requests.js';
 import { findObstacle, listRestoreSources } from '../backups/backup-rules.js';
 
 interface BackupPurgeOptions extends BackupRequestsOptions {
   readonly log: Logger;
 }
+
+const isDeleted = ({ deleteMs }: BackupRecord): boolean => deleteMs !== null;
 
 const isStarting = ({ record, channel, supervisor }: Member): boolean =>
   record.joined && !channel && supervisor.isExpected;
@@ -74,12 +77,39 @@ export class BackupPurge {
   }
 
   /** Searches only the clusters of these backups, because reading a backup is slow. */
-  async #listLastCopies(candidates: readonly BackupRecord[]): Promise<BackupId[]> {
+  async #listLastCopies(
+    candidates: readonly BackupRecord[],
+    list = listLastCopies,
+  ): Promise<BackupId[]> {
     const lastCopies: BackupId[] = [];
     for (const id of new Set(candidates.map(({ cluster }) => cluster))) {
-      lastCopies.push(...(await listLastCopies(id, this.#options)));
+      lastCopies.push(...(await list(id, this.#options)));
     }
     return lastCopies;
+  }
+
+  /** Selects the deleted backups that DeleteBackup would refuse to delete now. */
+  async #selectNeededAgain(candidates: readonly BackupRecord[]): Promise<BackupId[]> {
+    const deleted = candidates.filter(isDeleted);
+    const needed = await this.#listLastCopies(deleted, listGivenUpCopies);
+    return deleted.map(({ id }) => id).filter((id) => needed.includes(id));
+  }
+
+  /**
+   * Undoes the deletion of each backup that has since become the last copy of material that is
+   * given up. It may be DELETED by now, because the clock can jump past its grace period.
+   */
+  async restoreNeeded(): Promise<void> {
+    const { backups, clusters, log } = this.#options;
+    if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return;
+    for (const id of await this.#selectNeededAgain(backups.all())) {
+      await backups.turns.run(id, async () => {
+        const record = backups.all().find((candidate) => candidate.id === id);
+        if (!record || !isDeleted(record) || isBeingRemoved(record)) return;
+        await backups.change(id, (now) => ({ ...now, deleteMs: null }));
+        log.warn({ backup: id }, 'a deleted backup was restored, because only it has a KMS key');
+      });
+    }
   }
 
   /**
@@ -120,8 +150,13 @@ export class BackupPurge {
     if (clusters().some(({ isStoreBehind }) => isStoreBehind)) return [];
     const overdue = this.listEnds(candidates).filter(({ atMs }) => atMs <= simulated() + aheadMs);
     const records = overdue.map(({ record }) => record);
-    const lastCopies = await this.#listLastCopies(records);
-    const needed = new Set([...this.#listSources(aheadMs), ...lastCopies]);
+    const undeleted = records.filter((record) => !isDeleted(record));
+    const lastCopies = await this.#listLastCopies(undeleted);
+    const needed = new Set([
+      ...this.#listSources(aheadMs),
+      ...undeleted.map(({ id }) => id).filter((id) => lastCopies.includes(id)),
+      ...(await this.#selectNeededAgain(records)),
+    ]);
     return records.filter(({ id }) => !needed.has(id));
   }
 
@@ -131,6 +166,7 @@ export class BackupPurge {
     const listExpired = (): BackupRecord[] =>
       expired(backups.all(), simulated(), this.#getRetentionDays, rewound());
     const candidates = listExpired();
+    await this.restoreNeeded();
     const lastCopies = await this.#listLastCopies(candidates);
     const select = (among = listExpired()): BackupRecord[] => {
       const needed = new Set([...this.#listSources(), ...lastCopies]);

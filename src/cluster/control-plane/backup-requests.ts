@@ -12,7 +12,7 @@ import type { BackupDetails } from '../../protocol/keyspan/backup-actions.js';
 import type { Backups } from '../backups/backups.js';
 import { dueAt } from '../records/cluster-states.js';
 import type { RunningCluster } from '../running-cluster.js';
-import { keepsGivenUp, type LastCopiesOptions } from './last-copies.js';
+import { listGivenUpCopies, type LastCopiesOptions } from './last-copies.js';
 import { refused } from './refusals.js';
 import { withBackup } from './source-backup.js';
 import type { SlowStep } from '../../core/tasks/required-waits.js';
@@ -92,16 +92,16 @@ export class BackupRequests {
   delete({ id }: BackupRecord): Promise<BackupRecord> {
     return this.#change(id, async (record) => {
       this.#requireState(record, 'READY');
-      if (await keepsGivenUp(record, this.#options)) {
-        throw refused(
-          `Backup '${id}' cannot be deleted yet: it is the newest with the material of a KMS key ` +
-            'whose deletion can still be cancelled, and no active HSM has that material.',
-        );
-      }
       const needing = this.#clusterNeeding(record);
       if (needing) {
         const because = `cluster '${needing.id}' has no HSM and will be restored from it`;
         throw refused(`Backup '${id}' cannot be deleted: ${because}.`);
+      }
+      if ((await listGivenUpCopies(record.cluster, this.#options)).includes(id)) {
+        throw refused(
+          `Backup '${id}' cannot be deleted yet: it is the newest with the material of a KMS key ` +
+            'whose deletion can still be cancelled, and no active HSM has that material.',
+        );
       }
       return { deleteMs: Math.floor(this.#options.steady() + DELETION_GRACE_MS) };
     });

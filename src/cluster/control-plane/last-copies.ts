@@ -24,27 +24,28 @@ export async function listLastCopies(
 ): Promise<BackupId[]> {
   const cluster = clusters().find((candidate) => candidate.id === id);
   if (!cluster) return await listNewestWith([...materialUses.selectGivenUp()], id, search);
-  // without an HSM in service, any key may be lost
-  const isServing = cluster.members.some(isInService);
   if (!cluster.holdsKmsKeys) {
-    const lost = isServing ? askForLost(cluster).wanted : listLiveKeys(cluster);
-    return await listNewestWith(materialUses.selectUsed(lost), id, search);
+    return await listNewestWith(materialUses.selectUsed(listPossiblyLost(cluster)), id, search);
   }
+  const isServing = cluster.members.some(isInService);
   if (!isServing) return search.list(isBackupOf(cluster)).map((backup) => backup.id);
   const { holders, unreadable } = await search.search(askForLost(cluster));
   return [...holders.map((backup) => backup.id), ...unreadable];
 }
 
-/** Whether a backup is the newest with material that is given up, and that the active HSMs lack. */
-export async function keepsGivenUp(
-  backup: BackupRecord,
+/**
+ * Lists the newest backups with material that is given up, and that the active HSMs lack. A deleted
+ * backup is among them only if no other has that material.
+ */
+export async function listGivenUpCopies(
+  id: ClusterId,
   { search, materialUses, clusters }: LastCopiesOptions,
-): Promise<boolean> {
-  const cluster = clusters().find(({ id }) => id === backup.cluster);
-  if (!cluster) return false;
-  const wanted = [...materialUses.selectGivenUp(askForLost(cluster).wanted)];
-  const { holders } = await search.search({ wanted, isCandidate: isOriginalOf(cluster.id) });
-  return selectNewest(wanted, holders).includes(backup.id);
+): Promise<BackupId[]> {
+  const cluster = clusters().find((candidate) => candidate.id === id);
+  if (!cluster) return [];
+  const wanted = [...materialUses.selectGivenUp(listPossiblyLost(cluster))];
+  const question = { wanted, isCandidate: isOriginalOf(id), includesUnpurged: true };
+  return selectNewest(wanted, (await search.search(question)).holders);
 }
 
 /** A copy in another region does not take its original's place. */
@@ -52,6 +53,10 @@ const isOriginalOf =
   (id: ClusterId) =>
   ({ cluster, source }: BackupRecord): boolean =>
     cluster === id && source === null;
+
+/** Without an HSM in service, any key may be lost. */
+const listPossiblyLost = (cluster: RunningCluster): readonly HsmKeyId[] =>
+  cluster.members.some(isInService) ? askForLost(cluster).wanted : listLiveKeys(cluster);
 
 const listLiveKeys = ({ ledger }: RunningCluster): HsmKeyId[] =>
   [...ledger.all()].flatMap(([key, { state }]) => (state === 'live' ? key : []));

@@ -44,10 +44,27 @@ test('a key that is given up holds nothing up, and its backup stays until it is 
     expect(await failure(`hsm remove a --cluster ${cluster}`)).toContain('too few copies');
   });
 
+  await step('a deleted backup returns once the key is given up', async () => {
+    const { endpoints } = await daemon.status();
+    for (const id of await listBackups()) await deleteBackup(endpoints.aws, id);
+    for (const command of ['status', 'key-store show shop']) {
+      const { stdout } = await run(command);
+      expect.soft(stdout).toContain(`It is also in ${newest} (which will be deleted at`);
+      expect.soft(stdout).toContain(`restore-backup --backup-id ${newest}`);
+    }
+    await text(`key delete ${key} --yes`);
+    const { destroyed } = await json('clock advance 10d');
+    await text(`key delete ${key} --cancel`);
+    expect(await listBackups()).toContain(newest);
+    expect(destroyed.backups).toContain(older);
+    expect(destroyed.backups).not.toContain(newest);
+  });
+
   await step('once it is given up, they go ahead', async () => {
     await text(`key delete ${key} --yes`);
     expect((await run('status')).stdout).not.toContain(stopped);
     await text(backUp);
+    await daemon.waitUntilIdle();
     const before = await listBackups();
     await hsm('add --zone a');
     expect(await listBackups()).toHaveLength(before.length + 1);
@@ -57,10 +74,12 @@ test('a key that is given up holds nothing up, and its backup stays until it is 
   });
 
   await step('the newest backup with it outlasts its retention and a cancellation', async () => {
+    const withoutKey = await text(backUp);
+    await text(backUp);
     await text(`key delete ${key} --cancel`);
     expect(await failure(backUp)).toContain('may have them');
     await text('clock advance 91d');
-    await expect.poll(listBackups, PATIENT).not.toContain(older);
+    await expect.poll(listBackups, PATIENT).not.toContain(withoutKey);
     await text(`key delete ${key} --yes`);
     await daemon.waitUntilIdle();
     expect(await listBackups()).toContain(newest);
