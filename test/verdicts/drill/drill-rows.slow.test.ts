@@ -132,7 +132,7 @@ test("a row of the JCE provider is in Java's terms", () => {
     places: { tried: 1, total: 1, grouped: [] },
     untried: [],
   } as unknown as DrillReport;
-  expect(formatReport(report)).toContain('That process then repeated key agreement.');
+  expect(formatReport(report)).toContain('The application then repeated key agreement.');
   expect(formatReport(report)).not.toMatch(/\bC_/);
 });
 

@@ -10,7 +10,7 @@ const CALLS_SHOWN_MAX = 4;
 /** Prefers the calls that failed, and keeps the order. */
 export function formatLaterCalls(row: DrillRow): string {
   const later = row.java ? translateForJava(row.later) : row.later;
-  if (later.length === 0) return 'That process made no further call.';
+  if (later.length === 0) return 'The application then made no further call from this process.';
   const failedFirst = later.toSorted((a, b) => Number(!a.error) - Number(!b.error));
   const chosen = new Set(failedFirst.slice(0, CALLS_SHOWN_MAX));
   const shown = later
@@ -18,7 +18,7 @@ export function formatLaterCalls(row: DrillRow): string {
     .map((calls) => describeCalls(calls, row));
   const hidden = later.length - shown.length;
   const more = hidden > 0 ? ` --report lists ${hidden} more.` : '';
-  return `That process then ${shown.join(', ')}.${more}`;
+  return `The application then ${shown.join(', ')}.${more}`;
 }
 
 function describeCalls({ call, error, sameSession, count }: LaterCalls, row: DrillRow): string {
