@@ -72,6 +72,11 @@ test.each<[object, string, RegExp]>([
   [dimensions({ Region: 'r-1' }), 'not checked', /names no cluster/],
   [{ Unit: 'Count' }, 'not checked', /the unit Count/],
   [{ Period: 30 }, 'not checked', /less than a minute/],
+  [{ Period: 300, EvaluationPeriods: 12 }, 'passed', /^$/],
+  [{ Period: 300, EvaluationPeriods: 288, DatapointsToAlarm: 1 }, 'passed', /^$/],
+  [{ Period: 300, EvaluationPeriods: 13 }, 'not checked', /more than an hour/],
+  [{ Period: 86_400, EvaluationPeriods: 7 }, 'not checked', /more than an hour/],
+  [{ StateValue: 'ALARM' }, 'not checked', /already in ALARM/],
   [{ ActionsEnabled: false }, 'not checked', /no enabled action/],
   [{ AlarmActions: [] }, 'not checked', /no enabled action/],
   [{ Threshold: 'one' }, 'not checked', /an unknown value/],
@@ -81,6 +86,17 @@ test.each<[object, string, RegExp]>([
   expect(findText(alone) ?? '').toMatch(words);
   const besideGood = await review(withAlarms(alarm(changes), alarm({ AlarmName: 'good' })));
   expect(findRule(besideGood).result).toBe('passed');
+});
+
+test.each([
+  ['hsm-2', 'passed'],
+  ['hsm-0', 'not checked'],
+])('with hsm-2 degraded, and the alarm of %s in ALARM: %s', async (firing, result) => {
+  const alarms = hsms('a', 'b', 'c').map(({ HsmId }) =>
+    alarm({ ...ofHsm(HsmId), StateValue: HsmId === firing ? 'ALARM' : 'OK' }),
+  );
+  const changes = { 'clusters.Clusters.0.Hsms.2.State': 'DEGRADED', ...withAlarms(...alarms) };
+  expect(findRule(await review(changeOutputs(changes))).result).toBe(result);
 });
 
 test('an alarm for each HSM passes', async () => {

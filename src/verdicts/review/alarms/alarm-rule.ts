@@ -1,7 +1,7 @@
 // The rule that somebody is told when an HSM becomes unhealthy.
 import { line } from '../../../core/text/printable-text.js';
 import { sh } from '../../../core/text/shell-words.js';
-import { findOrigin, listZones, parseCertificates, type Case } from '../case.js';
+import { findOrigin, listDegraded, listZones, parseCertificates, type Case } from '../case.js';
 import { Unchecked } from '../evidence.js';
 import type { Plan } from '../remedies/plan.js';
 import { variable } from '../remedies/shell.js';
@@ -34,6 +34,7 @@ function assessKnown(given: Case): NamedAssessment[] {
   const target = {
     cluster: given.cluster.ClusterId,
     hsms: listHsms(given),
+    degraded: listDegraded(given.cluster).map(({ HsmId }) => HsmId),
     region: listZones(given.cluster)[0]?.slice(0, -1),
     origin: findOrigin(given),
   };

@@ -9,6 +9,7 @@ const queries = optional((value) => JSON.stringify(value));
 export const metricAlarm = open({
   AlarmName: word,
   AlarmArn: maybe,
+  StateValue: maybe,
   ActionsEnabled: orElse(flag, true),
   AlarmActions: orElse(list(word, { max: 100 }), []),
   Namespace: maybe,
@@ -17,6 +18,8 @@ export const metricAlarm = open({
   Statistic: maybe,
   Unit: maybe,
   Period: optional(number),
+  EvaluationPeriods: optional(number),
+  DatapointsToAlarm: optional(number),
   ComparisonOperator: maybe,
   Threshold: optional(number),
   Metrics: queries,

@@ -4,6 +4,7 @@ import type { Alarm } from './alarm.js';
 export const NAMESPACE = 'AWS/CloudHSM';
 export const METRIC = 'HsmUnhealthy';
 const ANY_SPELLING = /hsm.?unhealthy/i;
+const DELAY_MAX_SECONDS = 3_600;
 const ID = /^(?:cluster|hsm)-\w+$/;
 
 /** An alarm on one of these has another purpose. */
@@ -16,6 +17,7 @@ const OTHER_METRICS = [
 export interface Target {
   readonly cluster: string;
   readonly hsms: readonly string[];
+  readonly degraded: readonly string[];
   readonly region: string | undefined;
   /** the cluster from whose backup it was restored, and on which its alarms may have stayed */
   readonly origin: string | undefined;
@@ -106,11 +108,15 @@ function assessThreshold(alarm: Alarm, pooled: number): Assessment | undefined {
 }
 
 /** @returns why an alarm with the right metric and threshold may still tell nobody */
-function explainDoubt(alarm: Alarm): string | undefined {
-  const { Unit = 'None', Period = 0, ActionsEnabled, AlarmActions } = alarm;
+function explainDoubt(alarm: Alarm, isOnDegraded: boolean): string | undefined {
+  const { Unit = 'None', Period = 0, ActionsEnabled, AlarmActions, StateValue } = alarm;
+  const periods = alarm.DatapointsToAlarm ?? alarm.EvaluationPeriods ?? 1;
   if (mayBeRegional(alarm)) return 'names no cluster, and may get no data';
   if (Unit !== 'None') return `asks for the unit ${Unit}, and may get no data`;
   if (Period < 60) return 'has a period of less than a minute';
+  if (Period * periods > DELAY_MAX_SECONDS) return 'may need more than an hour to fire';
+  if (StateValue === 'ALARM' && !isOnDegraded)
+    return 'is already in ALARM without a degraded HSM, and so may not fire again';
   if (!ActionsEnabled || AlarmActions.length === 0)
     return 'has no enabled action, although a composite alarm or EventBridge may use it';
   return undefined;
@@ -124,6 +130,7 @@ export function assessAlarm(alarm: Alarm, target: Target): Assessment {
   const hsm = findDimension(alarm, 'HsmId');
   const flaw = assessThreshold(alarm, hsm === undefined ? target.hsms.length : 1);
   if (flaw) return flaw;
-  const doubt = explainDoubt(alarm);
+  const isOnDegraded = target.degraded.some((id) => (hsm ?? id) === id);
+  const doubt = explainDoubt(alarm, isOnDegraded);
   return doubt === undefined ? { kind: 'good', hsm } : unknown(doubt);
 }
