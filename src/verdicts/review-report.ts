@@ -289,16 +289,16 @@ function formatAdviceLine(findings: readonly ReviewFinding[]): string[] {
   return [line`Advice [${first.rule}]: ${text}`];
 }
 
-/** For whoever is on call: the faults in full, and of the rest only what decides the verdict. */
+/** For whoever is on call: the faults in full, and of the rest only what may hide another. */
 function formatFaults(review: Review, options: ReportOptions): string {
-  const { missing, inDoubt, strict } = review;
+  const { missing, inDoubt } = review;
   const short = shortenSteps(review);
   const { faults = [], advice = [] } = Object.groupBy(groupByRule(short), (findings) =>
     findings.some(isFault) ? 'faults' : 'advice',
   );
   const notes = listHeadlines(review).filter(({ kind }) => kind === 'note');
-  const needsReasons = strict || inDoubt.length > 0;
-  const remarks = needsReasons ? listRemarks(review) : [describeProblems(review)].filter(hasLines);
+  const isInDoubt = inDoubt.length > 0;
+  const remarks = isInDoubt ? listRemarks(review) : [describeProblems(review)].filter(hasLines);
   return [
     formatOpening(review, notes),
     ...explainRemedies({ ...review, findings: faults.flat() }, options.home),

@@ -169,6 +169,7 @@ describe('a review with a fault', () => {
     ...ADVICE['no quorum'],
     ...ADVICE['no remote copy'],
     groups: undefined,
+    keys: undefined,
     trials: {
       KeyStoreTrials: [
         {
@@ -183,6 +184,10 @@ describe('a review with a fault', () => {
   test.each([
     [{ home: '/home', isPiped: true }, {}],
     [{ isPiped: false }, { production: true }],
+    [
+      { home: '/home', isPiped: true },
+      { production: true, strict: true },
+    ],
   ])('takes at most 350 words for one dead HSM, with %j and %j', async (options, plan) => {
     const text = formatReview(await reviewWith(ONE_DEAD_HSM, plan), options);
     expect(text).toMatch(/^FAULT \[hsm-degraded\][^]*create-hsm[^]*key list[^]*delete-hsm/m);
@@ -201,10 +206,10 @@ describe('a review with a fault', () => {
     for (const { fix } of advice.filter(({ accepted }) => !accepted)) expect(whole).toContain(fix);
   });
 
-  test('says what was not checked only if that fails it too', async () => {
-    expect(formatReview(await reviewWith(ONE_DEAD_HSM))).not.toContain('open-group: ');
-    expect(formatReview(await reviewWith(ONE_DEAD_HSM, { strict: true }))).toContain(
-      'open-group: ',
-    );
+  test('leaves the rules that were not checked to --all', async () => {
+    const strict = await reviewWith(ONE_DEAD_HSM, { strict: true });
+    expect(formatReview(strict)).toMatch(/5 rules could not be checked[^]*--all[^]*--strict/);
+    expect(formatReview(strict)).not.toContain('open-group');
+    expect(formatReview(strict, { all: true })).toContain('open-group: ');
   });
 });
