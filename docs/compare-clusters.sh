@@ -58,7 +58,7 @@ print_commands() {
 }
 print_answer() {
   echo
-  [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
+  advise_on_accepting
   if [[ -s $WORK/lost-keys ]]; then advise_on_lost_keys; fi
   [[ -n $STORE || -z $GIVE_UP_KEYS ]] || echo 'Note: GIVE_UP_KEYS has changed nothing, because no key store uses these clusters.'
   [[ $QUESTION != go ]] || echo "AWS's CLI cannot list stored certificates. If you use certificate storage, compare those with PKCS #11."

@@ -37,6 +37,13 @@ object_unless_accepted() {
     COULD_ACCEPT=yes
   fi
 }
+# Only these names are offered for pasting: the new cluster keeps its HSMs, so accepting them gives nothing up.
+UNSEEN_NEW_HSMS=()
+advise_on_accepting() {
+  local names=("${ACCEPTED_NAMES[@]}" "${UNSEEN_NEW_HSMS[@]}")
+  [[ -z $COULD_ACCEPT ]] || echo 'If you know that a KMS key, user, key or HSM above is no loss, name it in the variable ACCEPT.'
+  ((${#UNSEEN_NEW_HSMS[@]} == 0)) || echo "To rely on the active HSMs of $NEW alone, repeat this with ACCEPT='${names[*]}'"
+}
 check_accepted() {
   local name unmatched=() seen="no KMS key, user, HSM or application's key that the script has seen"
   for name in "${ACCEPTED_NAMES[@]}"; do

@@ -65,6 +65,7 @@ check_hsms() {
   while read -r id state; do
     if [[ $state == ACTIVE ]]; then continue; fi
     object_unless_accepted "$id" 'Not seen' "the users and keys on $id of $1, whose state is $state."
+    if [[ $1 == "$NEW" ]] && ! is_accepted "$id"; then UNSEEN_NEW_HSMS+=("$id"); fi
     # This HSM explains the cluster's state, so accepting it is enough.
     if [[ $cluster_state == DEGRADED ]]; then cluster_state=ACTIVE; fi
   done < "$WORK/$1.hsms"
