@@ -70,6 +70,9 @@ export const nameBackup = ({ BackupId, CreateTimestamp }: Backup): string =>
   `${BackupId} of ${formatTime(CreateTimestamp)}`;
 
 export const isReady = ({ BackupState }: Backup): boolean => BackupState === 'READY';
+export const isDoomed = ({ BackupState }: Backup): boolean => BackupState === 'PENDING_DELETION';
+/** RestoreBackup makes a backup that is pending deletion READY again. */
+export const isRestorable = (backup: Backup): boolean => isReady(backup) || isDoomed(backup);
 export const isCopy = (backup: Backup): boolean =>
   Boolean(backup.SourceBackup ?? backup.SourceCluster);
 
@@ -118,9 +121,13 @@ export const listCopies = (given: Case): Backup[] =>
     .sort(newestFirst);
 
 /** A cluster's usable backups and their copies, newest first. Of equals, a local one is first. */
-export const listUsable = (given: Case, cluster: string | undefined): Backup[] =>
+export const listUsable = (
+  given: Case,
+  cluster: string | undefined,
+  isUsable = isReady,
+): Backup[] =>
   listDated(given)
-    .filter((backup) => isReady(backup) && findOwner(backup) === cluster)
+    .filter((backup) => isUsable(backup) && findOwner(backup) === cluster)
     .sort((a, b) => Number(isCopy(a)) - Number(isCopy(b)))
     .sort((a, b) => Number(isElsewhere(a, given)) - Number(isElsewhere(b, given)))
     .sort(newestFirst);

@@ -1,6 +1,7 @@
 // Turns the issues of all rules into findings, in an order in which their remedies are safe.
 import type { ReviewFinding } from '../../protocol/cloudhsm/review.js';
 import type { Case } from './case.js';
+import { rescueCandidates } from './remedies/lost-material.js';
 import {
   DeadEnd,
   Obstacle,
@@ -74,6 +75,8 @@ const rank = (issue: FoundIssue): number =>
 
 function planRepair(given: Case, state: PlannedState, repair: Repair): Plan {
   const plan = new Plan(given, state);
+  // this has a deadline, so it opens the first remedy, whichever finding that is for
+  if (plan.isOpen('key-store-unfit')) rescueCandidates(plan);
   try {
     repair(plan);
   } catch (error) {

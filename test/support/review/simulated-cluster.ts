@@ -19,6 +19,10 @@ export interface History {
   readonly place: 'Keyspan' | 'AWS';
   readonly locked: readonly string[];
   readonly quorum: number;
+  /** whether the oldest backup is pending deletion. It may be gone at any moment */
+  readonly isBackupDoomed?: boolean;
+  /** how many HSMs the account has in another cluster */
+  readonly otherHsms?: number;
 }
 
 interface Hsm {
@@ -50,6 +54,9 @@ export class SimulatedCluster {
   #storeState = 'CONNECTED';
   #isCompared = false;
   #hsm = '';
+  #quota = 6;
+  #otherHsms: number;
+  #isBackupDoomed: boolean;
 
   constructor(history: History) {
     this.#history = history;
@@ -62,6 +69,8 @@ export class SimulatedCluster {
     }));
     this.backups = [...history.backups];
     this.locked = new Set(history.locked);
+    this.#otherHsms = history.otherHsms ?? 0;
+    this.#isBackupDoomed = history.isBackupDoomed ?? false;
   }
 
   get active(): Hsm[] {
@@ -102,9 +111,15 @@ export class SimulatedCluster {
       'backups.Backups': this.backups.map((_, at) => ({
         ...BACKUP,
         BackupId: `backup-${at}`,
+        BackupState: at === 0 && this.#isBackupDoomed ? 'PENDING_DELETION' : 'READY',
         CreateTimestamp: CREATED + 60 * (at + 1),
       })),
       'copies.Backups': [],
+      region: {
+        RegionClusters: [
+          { ClusterId: 'cluster-other', State: 'ACTIVE', HsmCount: this.#otherHsms },
+        ],
+      },
       'stores.CustomKeyStores.0.ConnectionState': this.#storeState,
       'values.data': { user: quorum, quorum, cluster: quorum },
       trials: { KeyStoreTrials: [{ CustomKeyStoreId: STORE, CloudHsmClusterId: ID, Keys }] },
@@ -116,6 +131,12 @@ export class SimulatedCluster {
 
   /** @param earlier the text of the step before it */
   follow({ text, commands }: RemedyStep, earlier: string): Outcome {
+    if (commands.some((command) => command.includes(' restore-backup '))) return this.#rescue();
+    this.#require(
+      this.hasKey || !this.#isBackupDoomed,
+      'lets a backup expire that may have the key',
+    );
+    if (text.startsWith('Look up your quota')) this.#raiseQuota(text);
     if (text.startsWith('Wait for r-1')) return this.#awaitZone(text);
     if (text.includes('compare-clusters.sh --try')) return this.#compare();
     if (text.startsWith('Start the HSMs')) return this.#start(commands);
@@ -143,6 +164,24 @@ export class SimulatedCluster {
       this.#require(new Set(this.active.map(({ zone }) => zone)).size > 1, 'updates in one zone');
     }
     return 'done';
+  }
+
+  #rescue(): Outcome {
+    this.#isBackupDoomed = false;
+    this.deeds.push('restore-backup');
+    return 'done';
+  }
+
+  /** That takes AWS days, so it is a mistake if a dead HSM can safely go instead. */
+  #raiseQuota(text: string): void {
+    const zones = new Set(this.active.map(({ zone }) => zone));
+    const canDelete = this.hasKey && zones.size > 1 && this.active.length < this.hsms.length;
+    this.#require(this.#quota > 6 || !canDelete, 'needs a higher quota, but keeps a dead HSM');
+    this.#quota = Math.max(this.#quota, Number(/allows (\d+)/.exec(text)?.[1]));
+  }
+
+  #requireRoom(): void {
+    this.#require(this.hsms.length + this.#otherHsms < this.#quota, 'exceeds the quota');
   }
 
   #awaitZone(text: string): Outcome {
@@ -179,13 +218,19 @@ export class SimulatedCluster {
   #add(command: string, text: string): Outcome {
     const { outages } = this.#history;
     const first = read('availability-zone', command).slice(-1);
-    const others = /If AWS refuses, use (.*?),/.exec(text)?.[1].split(' or ') ?? [];
+    const others = /If AWS refuses.*?, use (.*?),/.exec(text)?.[1].split(' or ') ?? [];
     const zones = [first, ...others.map((name) => name.slice(-1))];
-    const zone = zones.find((one) => outages[one] !== 'is refused');
+    const isRuledOut = (one: string): boolean =>
+      text.includes('already failed') &&
+      one === first &&
+      outages[one] === 'degrades' &&
+      this.#count(`in ${one}`) > 0;
+    const zone = zones.find((one) => outages[one] !== 'is refused' && !isRuledOut(one));
     if (zone === undefined) {
       this.#require(text.includes('If AWS refuses'), `has no way on if ${first} refuses`);
       return this.#awaitZone(text);
     }
+    this.#requireRoom();
     const isActive = outages[zone] === undefined;
     const there = this.hsms.filter((hsm) => hsm.zone === zone && hsm.isActive === isActive);
     this.#require(there.length < 2, `adds a third ${isActive ? 'active' : 'dead'} HSM in ${zone}`);
@@ -231,8 +276,11 @@ export class SimulatedCluster {
     const offered = named ? [named] : (earlier.match(/backup-\d+/g) ?? []);
     const id = offered.find((one) => this.#count(`from ${one}`) === 0);
     if (id === undefined) return 'wait';
+    this.#requireRoom();
     this.deeds.push(`recover from ${id}`);
     this.#synchronize(this.backups[Number(id.slice('backup-'.length))]);
+    // the reader deletes the temporary cluster at once only if it was of no use
+    if (this.hasKey) this.#otherHsms += 1;
     return 'review';
   }
 }

@@ -30,6 +30,8 @@ const histories: fc.Arbitrary<History> = fc
     place: fc.constantFrom('Keyspan', 'AWS'),
     locked: fc.subarray(['app', 'kmsuser']),
     quorum: fc.constantFrom(1, 2),
+    isBackupDoomed: fc.boolean(),
+    otherHsms: fc.integer({ min: 0, max: 2 }),
   })
   .map(({ layout, fates, hasSurvivorKey, ...rest }) => {
     const [zones, subnets] = layout.split('/').map((letters) => letters.split(''));
@@ -38,7 +40,7 @@ const histories: fc.Arbitrary<History> = fc
       const own = rest.outages[zone] ? ('never returns' as const) : fates[at];
       return { zone, fate: own, hasKey: hasSurvivorKey || own !== 'active' };
     });
-    return { ...rest, subnets, hsms };
+    return { ...rest, subnets, hsms, isBackupDoomed: rest.isBackupDoomed && !hasSurvivorKey };
   });
 
 interface Reader {
@@ -134,4 +136,24 @@ test.each([
     { followsAdvice: true, interruptions: [1, 1, 1, 1] },
   );
   expect({ end, deeds: cluster.deeds }).toEqual({ end: 'repaired', deeds });
+});
+
+test.each([
+  ['a backup that is pending deletion', { isBackupDoomed: true }, ['restore-backup']],
+  ['the default quota', { otherHsms: 1 }, []],
+])('the key of two dead HSMs comes back despite %s', async (_, changes, first) => {
+  const subnets = ['a', 'b', 'c'];
+  const hsms = subnets.map((zone) => ({
+    zone,
+    fate: zone === 'a' ? ('active' as const) : ('never returns' as const),
+    hasKey: zone !== 'a',
+  }));
+  const history = { subnets, hsms, outages: {}, backups: [true], locked: [], quorum: 1 };
+  const { cluster, end } = await followToTheEnd(
+    { ...history, ...changes, place: 'Keyspan' },
+    { followsAdvice: false, interruptions: [] },
+  );
+  expect({ end, mistakes: cluster.mistakes }).toEqual({ end: 'repaired', mistakes: [] });
+  expect(cluster.deeds.slice(0, first.length + 1)).toEqual([...first, 'recover from backup-0']);
+  expect(cluster.active.map(({ zone }) => zone)).toEqual(subnets);
 });

@@ -223,8 +223,9 @@ describe('the remedy for a lost key', () => {
   ])('%s suggests only a backup that can have it', async (_, changes, expected) => {
     const remedy = await printRemedy({ region: { RegionClusters: [] }, ...changes });
     expect(/BACKUP=(\w+)/.exec(remedy)?.[1]).toBe(expected);
-    expect(/only candidate is (\w+)/.exec(remedy)?.[1]).toBe(expected);
+    expect(/(\w+) \(of [^)]+\) may have it/.exec(remedy)?.[1]).toBe(expected);
     expect(remedy.includes('later')).toBe(expected === 'later');
+    expect(remedy).not.toContain('first such backup');
   });
 
   test.each<[string, Changes]>([
@@ -247,7 +248,7 @@ describe('the remedy for a lost key', () => {
     ],
   ])('copies back a backup of %s that can have more of the keys', async (_, changes) => {
     const remedy = await printRemedy({ region: { RegionClusters: [] }, ...changes });
-    expect(remedy).toMatch(/(?:only candidate is|in order:) second /);
+    expect(remedy).toMatch(/(?:material\.|in order:) second /);
     expect(remedy).toMatch(COPY_BACK);
     expect(remedy).not.toContain('cannot have');
   });
@@ -262,6 +263,34 @@ describe('the remedy for a lost key', () => {
     const remedy = JSON.stringify(findings[0].runbookSteps);
     expect(remedy.match(/\w+(?= \(of )/g)).toEqual(['first', 'next', 'newest']);
     expect(remedy).not.toMatch(/BACKUP=\w/);
+  });
+
+  test('has what its commands need, and the command that gives the key up', async () => {
+    const remedy = await printRemedy({ ...LATER, ...diagnosed(lost(55), lost(30)) });
+    expect(remedy).toMatch(/keyspan key-store show cks-\w+/);
+    expect(remedy).toMatch(/PASSWORD_OF_ADMIN[^]* recover"/);
+    expect(await printRemedy(diagnosed(lost(55)))).toContain(
+      'aws kms schedule-key-deletion --key-id key-of-55 --region r-1',
+    );
+  });
+
+  test('cancels the deletion of a copy in its region, and of an expired backup for good', async () => {
+    const pending = { BackupState: 'PENDING_DELETION' };
+    const { findings } = await reviewWith({
+      'clusters.Clusters.0.BackupRetentionPolicy.Value': '7',
+      'backups.Backups': [
+        backup('b', 1),
+        backup('expired', 8, pending),
+        backup('old', 12, pending),
+      ],
+      'copies.Backups': [remoteCopy(9, pending)],
+      ...diagnosed(lost(10)),
+    });
+    expect(findings[0].steps.flatMap(({ commands }) => commands).slice(0, 3)).toEqual([
+      expect.stringContaining('--backup-retention-policy Type=DAYS,Value=379'),
+      'aws cloudhsmv2 restore-backup --backup-id second --region r-2',
+      'aws cloudhsmv2 restore-backup --backup-id expired --region r-1',
+    ]);
   });
 
   test('says which of several keys the backup cannot have', async () => {

@@ -3,6 +3,7 @@ import {
   DAY_MS,
   formatTime,
   isElsewhere,
+  isRestorable,
   listDated,
   listOwn,
   newestFirst,
@@ -54,7 +55,7 @@ function listCandidates({ given }: Plan): Backup[] {
   const { ClusterId, SourceBackupId } = given.cluster;
   return listDated(given)
     .filter((backup) => backup.ClusterId === ClusterId || backup.BackupId === SourceBackupId)
-    .filter((backup) => ['READY', 'PENDING_DELETION'].includes(backup.BackupState))
+    .filter(isRestorable)
     .filter((backup) => !isElsewhere(backup, given))
     .sort(newestFirst);
 }
@@ -63,6 +64,17 @@ function listCandidates({ given }: Plan): Backup[] {
 export const findBetterBackup = (plan: Plan): Coverage | undefined =>
   findFullerBackup(plan.given, listCandidates(plan)[0]);
 
+export const isOverdue = ({ given, state }: Plan, { CreateTimestamp }: Backup): boolean =>
+  given.atMs - CreateTimestamp > (state.retentionDays ?? Infinity) * DAY_MS;
+
+export function lengthenRetention(plan: Plan): void {
+  plan.state.retentionDays = RETENTION_DAYS_MAX;
+  plan.add('Lengthen the retention first, or AWS may delete the backup again.', [
+    plan.aws(sh`cloudhsmv2 modify-cluster --cluster-id ${plan.clusterId}
+      --backup-retention-policy Type=DAYS,Value=${RETENTION_DAYS_MAX}`),
+  ]);
+}
+
 /**
  * Makes sure that the newest backup of a cluster without active HSMs is READY.
  * @throws DeadEnd if it has none, or if another backup has more keys
@@ -70,17 +82,10 @@ export const findBetterBackup = (plan: Plan): Coverage | undefined =>
 export function rescueBackup(plan: Plan): string {
   const [backup] = listCandidates(plan);
   if (!backup || findBetterBackup(plan)) throw new DeadEnd('no-backup');
-  const { BackupId, BackupState, CreateTimestamp, DeleteTimestamp } = backup;
-  if (BackupState === 'READY' || !plan.begin('restore-backup')) return BackupId;
-  const { retentionDays = Infinity } = plan.state;
-  const isOverdue = plan.given.atMs - CreateTimestamp > retentionDays * DAY_MS;
-  if (isOverdue) {
-    plan.state.retentionDays = RETENTION_DAYS_MAX;
-    plan.add('Lengthen the retention first, or AWS may delete the backup again.', [
-      plan.aws(sh`cloudhsmv2 modify-cluster --cluster-id ${plan.clusterId}
-        --backup-retention-policy Type=DAYS,Value=${RETENTION_DAYS_MAX}`),
-    ]);
-  }
+  const { BackupId, BackupState, DeleteTimestamp } = backup;
+  if (BackupState === 'READY' || !plan.begin(`restore ${BackupId}`)) return BackupId;
+  const isExpired = isOverdue(plan, backup);
+  if (isExpired) lengthenRetention(plan);
   const deadline =
     DeleteTimestamp === undefined ? 'within seven days' : `at ${formatTime(DeleteTimestamp)}`;
   plan.add(
@@ -91,7 +96,7 @@ export function rescueBackup(plan: Plan): string {
     ],
     { until: 'READY' },
   );
-  if (isOverdue) {
+  if (isExpired) {
     plan.add('Exempt it from the retention.', [
       plan.aws(sh`cloudhsmv2 modify-backup-attributes --backup-id ${BackupId} --never-expires`),
     ]);
@@ -106,6 +111,12 @@ function provideBackup(plan: Plan): Word {
 }
 
 export function repairBackups(plan: Plan): void {
+  const { done, hsmsByZone } = plan.state;
+  const isRescued = listCandidates(plan).some(({ BackupId }) => done.has(`restore ${BackupId}`));
+  if (isRescued && hsmsByZone.size > 0)
+    return plan.add(
+      'The next review shows whether a backup whose deletion was cancelled is recent enough.',
+    );
   plan.begin('backups');
   provideBackup(plan);
   if (plan.state.hsmsByZone.size === 0) return;

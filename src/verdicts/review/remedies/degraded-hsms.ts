@@ -6,8 +6,16 @@ import { findOwnStore } from '../stores.js';
 import { findTrial, isHolderDown, isRefusedLogin } from '../tried-keys.js';
 import { KMS_USER } from './connection.js';
 import { deleteHsm, findObstacle } from './deletion.js';
-import { addHsm, awaitZone, countActive, lacksSecondZone, listWorkingZones } from './hsms.js';
+import {
+  addHsm,
+  awaitZone,
+  countActive,
+  isAtQuota,
+  lacksSecondZone,
+  listWorkingZones,
+} from './hsms.js';
 import { LIST_ALL_KEYS } from './lookups.js';
+import { listFailedKeys } from './lost-material.js';
 import { DeadEnd, type Plan } from './plan.js';
 
 /** Only the daemon's trial gives these reasons, and only Keyspan can start an HSM. */
@@ -57,6 +65,43 @@ function checkCoverage(plan: Plan): void {
   );
 }
 
+const isDeleted = ({ state }: Plan, id: string): boolean => state.done.has(`delete ${id}`);
+
+function deleteDegraded(plan: Plan, id: string): void {
+  if (!plan.begin(`delete ${id}`)) return;
+  checkCoverage(plan);
+  deleteHsm(
+    plan,
+    `Delete ${id}, once no client knows only its address. Keys that no other HSM has are lost.`,
+    id,
+  );
+}
+
+/** At the quota, a degraded HSM goes before its replacement comes, if that is safe. */
+function freeSlot(plan: Plan): void {
+  const { hsmsByZone, open } = plan.state;
+  if (!isAtQuota(plan) || lacksSecondZone(plan)) return;
+  // owners can list their keys only with two HSMs
+  if (countActive(plan) < 2) return;
+  const left = listDegraded(plan.given.cluster).filter(
+    ({ HsmId }) => open.has(`hsm-degraded: ${HsmId}`) && !isDeleted(plan, HsmId),
+  );
+  const besideActive = left.find(({ AvailabilityZone }) => hsmsByZone.has(AvailabilityZone));
+  // any other may be the only sign that its zone is down, which a cluster in one zone must keep
+  const hsm = besideActive ?? (hsmsByZone.size > 1 ? left[0] : undefined);
+  if (hsm && !findObstacle(plan, hsm.HsmId)) deleteDegraded(plan, hsm.HsmId);
+}
+
+function addReplacements(plan: Plan): void {
+  const mayRecover = listFailedKeys(plan.given).length > 0;
+  while (lacksHsm(plan)) {
+    // a recovery needs the last slot for its temporary cluster
+    if (mayRecover && (isAtQuota(plan) || isAtQuota(plan, 1))) return;
+    freeSlot(plan);
+    addHsm(plan);
+  }
+}
+
 export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): void {
   const { HsmId, AvailabilityZone: zone } = hsm;
   if (plan.given.cluster.State === 'UNINITIALIZED') {
@@ -73,16 +118,11 @@ export function replaceHsm(plan: Plan, hsm: Item<'clusters'>['Hsms'][number]): v
   // this also waits for a replacement that AWS has begun by itself
   plan.requireSettled();
   if (shouldStartHsms(plan)) startHsms(plan);
-  else while (lacksHsm(plan)) addHsm(plan);
+  else addReplacements(plan);
   const obstacle = findObstacle(plan, HsmId);
   if (obstacle) return obstacle.instead(plan);
   if (lacksSecondZone(plan)) return awaitZone(plan);
-  checkCoverage(plan);
-  deleteHsm(
-    plan,
-    `Delete ${HsmId}, once no client knows only its address. Keys that no other HSM has are lost.`,
-    HsmId,
-  );
+  deleteDegraded(plan, HsmId);
 }
 
 export function watchDegradedCluster(plan: Plan): void {

@@ -4,7 +4,7 @@ import { sh } from '../../../core/text/shell-words.js';
 import { listKeyIds, nameKeys } from '../key-coverage.js';
 import { isSafe, judgeDependentStores, type StoreSafety } from '../key-safety.js';
 import type { Store } from '../stores.js';
-import { hasFailed, isDisabled, joinReasons } from '../tried-keys.js';
+import { hasFailed, isDisabled, joinReasons, type TriedKey } from '../tried-keys.js';
 import { formatLookup } from './lookups.js';
 import { Obstacle, type Plan, type StepOptions } from './plan.js';
 import { variable } from './shell.js';
@@ -52,6 +52,16 @@ function askForTrial(plan: Plan, { CustomKeyStoreId, CloudHsmClusterId }: Store)
   );
 }
 
+/** The command is part of the text, so that nobody runs or pastes it with the others. */
+export function describeGivingUp(plan: Plan, keys: readonly TriedKey[]): string {
+  const [key, another] = keys;
+  const id = key && !another ? lastPart(key.KeyArn) : variable('KEY_ID');
+  return (
+    'As the last resort, give up a key, and all that it has encrypted: ' +
+    plan.aws(sh`kms schedule-key-deletion --key-id ${id}`)
+  );
+}
+
 /** @param stores undefined if they are unknown */
 function keep(plan: Plan, target: string, stores: readonly StoreSafety[] | undefined): void {
   const warning = `Keep ${target}, because it may have the only copy of a KMS key's material.`;
@@ -66,9 +76,10 @@ function keep(plan: Plan, target: string, stores: readonly StoreSafety[] | undef
     if (!safety.isListed) askForTrial(plan, safety.store);
     for (const text of describeUnproven(safety)) plan.add(text);
   }
+  const unproven = stores.flatMap((safety) => safety.unproven);
   plan.add(
     'Then review the cluster again, with new evidence. The steps that delete come once every KMS ' +
-      'key works. To give up a key instead, and all that it has encrypted, schedule its deletion.',
+      `key works. ${describeGivingUp(plan, unproven.filter(hasFailed))}`,
   );
 }
 

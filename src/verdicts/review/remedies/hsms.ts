@@ -63,13 +63,20 @@ export function makeRoom(plan: Plan, zone: string): void {
 }
 
 /** Counts the HSMs of the region's other clusters too, if the evidence has them. */
-export function checkQuota(plan: Plan, added: number): void {
-  const { evidence, cluster } = plan.given;
+function countInRegion({ given: { evidence, cluster }, state }: Plan): number {
   const others = evidence
     .listKnown('region')
     .filter(({ ClusterId }) => ClusterId !== cluster.ClusterId)
     .reduce((sum, { HsmCount }) => sum + HsmCount, 0);
-  const total = plan.state.hsmCount + others + added;
+  return state.hsmCount + others;
+}
+
+/** With more HSMs than that, the quota has been raised, and no evidence shows how far. */
+export const isAtQuota = (plan: Plan, added = 0): boolean =>
+  countInRegion(plan) + added === DEFAULT_HSM_QUOTA;
+
+export function checkQuota(plan: Plan, added: number): void {
+  const total = countInRegion(plan) + added;
   if (total <= DEFAULT_HSM_QUOTA || !plan.begin(`quota of ${total}`)) return;
   plan.add(
     `Look up your quota of HSMs in Service Quotas. By default it is ${DEFAULT_HSM_QUOTA} in each ` +
@@ -77,7 +84,10 @@ export function checkQuota(plan: Plan, added: number): void {
   );
 }
 
-/** A refused request leaves nothing that the next review could see, so its step has the way on. */
+/**
+ * A refused request leaves nothing that the next review could see, so its step has the way on. Nor
+ * does a failed HSM that was deleted to free the quota's last slot.
+ */
 function describeOtherZones(plan: Plan, zone: string): string {
   const { hsmsByZone } = plan.state;
   if (hsmsByZone.size === 0 || hsmsByZone.has(zone)) return '';
@@ -85,9 +95,11 @@ function describeOtherZones(plan: Plan, zone: string): string {
   const others = sortZones(plan, listWorkingZones(plan)).filter(
     (other) => other !== zone && (hsmsByZone.get(other) ?? 0) < 2,
   );
-  if (others.length > 0) return ` If AWS refuses, use ${others.join(' or ')}, and review again.`;
+  const isTight = countInRegion(plan) + 1 >= DEFAULT_HSM_QUOTA;
+  const failure = `If AWS refuses${isTight ? ', or a replacement already failed there' : ''}`;
+  if (others.length > 0) return ` ${failure}, use ${others.join(' or ')}, and review again.`;
   const awaited = [zone, ...listFailedZones(plan)].join(' or ');
-  return ` If AWS refuses, wait until ${awaited} works, add it there, and review again.`;
+  return ` ${failure}, wait until ${awaited} works, add it there, and review again.`;
 }
 
 /** @throws DeadEnd if all HSMs have failed, because a new one has no source for its keys */
@@ -139,6 +151,7 @@ export const lacksSecondZone = (plan: Plan): boolean =>
 export function awaitZone(plan: Plan): void {
   const zones = listFailedZones(plan).join(' or ');
   if (!plan.begin('wait for a zone')) return plan.add(`This too must wait for ${zones}.`);
+  checkQuota(plan, 1);
   plan.add(
     `Wait for ${zones}, where several HSMs have failed, and keep those. The cluster has no other ` +
       'second zone. Once AWS Health shows no outage there, add an HSM with create-hsm, and ' +

@@ -8,8 +8,9 @@ import {
   findOwner,
   formatTime,
   isCopy,
+  isDoomed,
   isElsewhere,
-  isReady,
+  isRestorable,
   listUsable,
   newestFirst,
   takenAt,
@@ -17,11 +18,15 @@ import {
   type Case,
 } from '../case.js';
 import { canHaveLostKey, findSourceTime, listKeyIds } from '../key-coverage.js';
+import { findRegion } from '../pages.js';
 import { findOwnStore } from '../stores.js';
-import { findTrial, isHolderDown, type TriedKey } from '../tried-keys.js';
-import { fetchBackup } from './backups.js';
+import { findTrial, hasFailed, isHolderDown, type TriedKey } from '../tried-keys.js';
+import { fetchBackup, isOverdue, lengthenRetention } from './backups.js';
+import { describeGivingUp } from './deletion.js';
+import { checkQuota } from './hsms.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
+import { ADMIN_PASSWORD } from './stages.js';
 
 /**
  * An ancestor's last backup, and its last copy if that is newer or the only usable one. This
@@ -32,20 +37,23 @@ function listLastBackups(given: Case, ancestor: string): Backup[] {
   const [last] = evidence
     .listKnown('backups')
     .filter((backup) => backup.ClusterId === ancestor && !isCopy(backup))
-    .filter((backup) => isReady(backup) || backup.BackupState === 'PENDING_DELETION')
+    .filter(isRestorable)
     .sort(newestFirst);
   const backups = last && last.BackupId !== cluster.SourceBackupId ? [last] : [];
-  const [usable] = listUsable(given, ancestor);
+  const [usable] = listUsable(given, ancestor, isRestorable);
   if (!usable || !isCopy(usable)) return backups;
   const isOfSource = usable.CreateTimestamp === findSourceTime(given, cluster.ClusterId);
   return isOfSource ? backups : [...backups, usable].sort(newestFirst);
 }
 
-function listLostKeys(given: Case): TriedKey[] {
+export function listFailedKeys(given: Case): TriedKey[] {
   const store = findOwnStore(given);
   const trial = store && findTrial(given, store);
-  return trial?.keys.filter((key) => key.Result === 'missing' || isHolderDown(key)) ?? [];
+  return trial?.keys.filter(hasFailed) ?? [];
 }
+
+const listLostKeys = (given: Case): TriedKey[] =>
+  listFailedKeys(given).filter((key) => key.Result === 'missing' || isHolderDown(key));
 
 interface Sources {
   readonly lost: readonly TriedKey[];
@@ -77,7 +85,7 @@ function hasInactiveHsm(given: Case, id: string): boolean {
 }
 
 /** No output lists a backup's keys, so these are only candidates. */
-function listSources(given: Case): Sources {
+function listSources(given: Case, lost: readonly TriedKey[]): Sources {
   const { ancestors } = traceAncestry(given);
   const clusters = ancestors.filter((id) => judgeCluster(given, id) === 'has HSMs');
   const related = new Set([...ancestors, ...listRelatives(given)]);
@@ -85,28 +93,33 @@ function listSources(given: Case): Sources {
   const backups = ancestors
     .filter((id) => !clusters.includes(id))
     .flatMap((id) => listLastBackups(given, id));
-  return { lost: listLostKeys(given), clusters, degraded, backups };
+  return { lost, clusters, degraded, backups };
 }
 
 const canHelp = (given: Case, { lost }: Sources, backup: Backup): boolean =>
   lost.some((key) => canHaveLostKey(given, backup, key));
 
 /**
- * The backups that can have lost keys, beginning with those that can have the most. No output says
- * when a key was lost, and each later backup lacks it, so the cluster's own go from old to new.
- * They follow those of its ancestors, because they help only if the cluster once had the keys.
+ * No output says when a key was lost, and each later backup lacks it, so the cluster's own backups
+ * go from old to new. They follow those of its ancestors, because they help only if the cluster
+ * once had the keys.
  */
-function listCandidates(given: Case, sources: Sources): Backup[] {
-  const { clusters, backups, lost } = sources;
-  const ofRunning = clusters.flatMap((id) => listLastBackups(given, id)).filter(isReady);
-  const own = listUsable(given, given.cluster.ClusterId)
+function listRelatedBackups(given: Case, { clusters, backups }: Sources): Backup[] {
+  const ofRunning = clusters.flatMap((id) => listLastBackups(given, id));
+  const own = listUsable(given, given.cluster.ClusterId, isRestorable)
     // a copy adds nothing to its original, which comes first
     .filter(
       (backup, at, all) =>
         !isCopy(backup) || all.findIndex((one) => takenAt(one) === takenAt(backup)) === at,
     )
     .toReversed();
-  return [...ofRunning, ...backups, ...own]
+  return [...ofRunning, ...backups, ...own];
+}
+
+/** The backups that can have lost keys, beginning with those that can have the most. */
+function listCandidates(given: Case, sources: Sources): Backup[] {
+  const { lost } = sources;
+  return listRelatedBackups(given, sources)
     .map((backup) => ({ backup, keys: lost.filter((key) => canHaveLostKey(given, backup, key)) }))
     .filter(({ keys }) => keys.length > 0)
     .sort((a, b) => b.keys.length - a.keys.length)
@@ -135,11 +148,17 @@ function describeBackup(given: Case, sources: Sources): string {
   );
   const limit = others.length > 0 ? ` ${first.BackupId} cannot have ${listKeyIds(others)}.` : '';
   const names = candidates.slice(0, FINDINGS_SHOWN_MAX).map((one) => nameCandidate(given, one));
-  if (candidates.length === 1) return `${need}. The only candidate is ${names.join()}.${limit}`;
+  if (candidates.length === 1) return `${need}. ${names.join()} may have it.${limit}`;
   if (candidates.length > names.length) names.push(`and ${candidates.length - names.length} more`);
+  const store = findOwnStore(given)?.CustomKeyStoreId;
+  // while an HSM that may have the material is down, that command only says to start it
+  const look =
+    store && !sources.lost.some(isHolderDown)
+      ? ` In Keyspan, keyspan key-store show ${store} looks inside them.`
+      : '';
   return (
     `${need}, and no output shows when that ended. The candidates are, in order: ` +
-    `${names.join(', ')}.${limit} In Keyspan, keyspan key-store show looks inside them.`
+    `${names.join(', ')}.${limit}${look}`
   );
 }
 
@@ -177,20 +196,23 @@ function recoverByHand(plan: Plan, sources: Sources): void {
       "for a key store's material.",
   );
   plan.add(
-    'Run the script again, and review this cluster with the new key-trials.json. A key whose ' +
-      'material is found nowhere stays a fault until you schedule its deletion.',
+    'Run the script again, and review this cluster with the new key-trials.json. ' +
+      describeGivingUp(plan, sources.lost),
   );
 }
+
+const describeChoice = (given: Case, sources: Sources): string =>
+  listCandidates(given, sources).length > 0
+    ? ' Set BACKUP to the id of the first such backup that you have not tried. If none is left, ' +
+      'skip the restore.'
+    : ' If you know of such a backup, set BACKUP to its id. Otherwise skip the restore.';
 
 function recoverWithRunbook(plan: Plan, sources: Sources, backup: Word | undefined): void {
   const running = sources.clusters.map((id) => describeRunning(plan.given, id)).join('');
   const places = describeBackup(plan.given, sources) + running + describeDegraded(sources);
-  const choice = backup
-    ? ''
-    : ' Set BACKUP to the id of the first such backup that you have not tried. If none is left, ' +
-      'skip the next step.';
+  const choice = backup ? '' : describeChoice(plan.given, sources);
   plan.add(`Delete no HSM, cluster or backup. ${places}${choice}`);
-  plan.add(RECOVERY, [
+  plan.add(`${RECOVERY} ${ADMIN_PASSWORD}`, [
     formatStage('recover', {
       AWS_REGION: plan.region,
       CLUSTER: plan.clusterId,
@@ -200,24 +222,41 @@ function recoverWithRunbook(plan: Plan, sources: Sources, backup: Word | undefin
   ]);
   plan.add(
     'Collect the evidence in an empty folder, and review this cluster again. If material is ' +
-      'still missing, repeat the stage with another backup. A key whose material is found ' +
-      'nowhere stays a fault until you schedule its deletion.',
+      'still missing, repeat the stage with another backup. Otherwise delete the temporary ' +
+      'cluster as the stage says, because it counts toward your quota. ' +
+      describeGivingUp(plan, sources.lost),
+  );
+}
+
+/** Cancels the deletion of each backup that may have a KMS key which does not work. */
+export function rescueCandidates(plan: Plan): void {
+  const { given } = plan;
+  const failed = listFailedKeys(given);
+  if (failed.length === 0 || !plan.begin('rescue candidates')) return;
+  const sources = listSources(given, failed);
+  // cancelling a deletion is harmless, so only a date can rule that out
+  const doomed = listRelatedBackups(given, sources)
+    .filter(isDoomed)
+    .filter((backup) => failed.some(isUndated) || canHelp(given, sources, backup));
+  if (doomed.length === 0) return;
+  for (const { BackupId } of doomed) plan.begin(`restore ${BackupId}`);
+  const own = doomed.filter((backup) => backup.ClusterId === plan.clusterId && !isCopy(backup));
+  if (own.some((backup) => isOverdue(plan, backup))) lengthenRetention(plan);
+  plan.add(
+    'Cancel the deletion of these backups now. They may have the only copy of the material of ' +
+      `${listKeyIds(failed)}, and AWS destroys them within seven days.`,
+    doomed.map((backup) =>
+      plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${backup.BackupId}`, findRegion(backup)),
+    ),
   );
 }
 
 export function recoverMaterial(plan: Plan): void {
   if (!plan.begin('lost material')) return;
-  const sources = listSources(plan.given);
-  // cancelling a deletion is harmless, so only a date can rule that out
-  const doomed = sources.backups
-    .filter((backup) => !isReady(backup))
-    .filter((backup) => sources.lost.some(isUndated) || canHelp(plan.given, sources, backup));
-  if (doomed.length > 0) {
-    plan.add(
-      'Cancel the deletion of the backups that may have the only copy of the material.',
-      doomed.map(({ BackupId }) => plan.aws(sh`cloudhsmv2 restore-backup --backup-id ${BackupId}`)),
-    );
-  }
+  rescueCandidates(plan);
+  const sources = listSources(plan.given, listLostKeys(plan.given));
+  // for the temporary cluster
+  checkQuota(plan, 1);
   const [first, second] = listCandidates(plan.given, sources);
   const fetched = first && fetchBackup(plan, first);
   // a repeated review cannot see which backups were tried, so the reader chooses among several

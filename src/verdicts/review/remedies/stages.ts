@@ -8,6 +8,9 @@ import { warnAboutClients } from './new-cluster.js';
 import type { Plan } from './plan.js';
 import { variable } from './shell.js';
 
+export const ADMIN_PASSWORD =
+  "First export an admin's password as PASSWORD_OF_NAME, such as PASSWORD_OF_ADMIN.";
+
 const nameCluster = ({ region, clusterId }: Plan) => ({ AWS_REGION: region, CLUSTER: clusterId });
 
 function canKeepSubnets(plan: Plan): boolean {
@@ -27,7 +30,7 @@ export function runRestore(plan: Plan, backup: Word | undefined): void {
     : '';
   plan.add(
     `In an empty folder, create the new cluster from ${backup ? 'the' : 'a fresh'} backup. ` +
-      `Each HSM is billed by the hour.${subnets}${warnAboutClients(plan)}`,
+      `Each HSM is billed by the hour.${subnets}${warnAboutClients(plan)} ${ADMIN_PASSWORD}`,
     [formatStage('restore', { ...nameCluster(plan), BACKUP: backup, SUBNETS })],
   );
 }
