@@ -42,7 +42,7 @@ test('the runbook and its second day pass the check and the review, as printed',
     '--at',
     inTenYears,
   ]);
-  expect(stdout.toString()).toMatch(/\[mtls-lockout\].*\n +Seen: The last trust anchor expires/);
+  expect(stdout.toString()).toMatch(/\[mtls-lockout\]: The last trust anchor expires/);
 }, 800_000);
 
 test('a review first says how to point its fixes at Keyspan', async () => {
