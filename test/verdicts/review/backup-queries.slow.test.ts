@@ -21,7 +21,7 @@ test('it prints one id, reads short pages, and fails if its request does', async
     CLUSTER=,
     if ${findNewest}; then exit 1; fi`;
   using directory = new RunDirectory('drill');
-  const words = ['--only', 'short-pages', '--hsms', '1', '--', 'sh', '-exc', script];
+  const words = ['--all', '--only', 'short-pages', '--hsms', '1', '--', 'sh', '-exc', script];
   const env = { PATH: `${await awsCli()}:${withoutNpm().PATH}` };
   const { code, stdout, stderr } = await directory.run(words, env);
   expect(code, `${stdout}${stderr}`).toBe(0);
