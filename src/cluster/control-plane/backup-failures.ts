@@ -26,10 +26,12 @@ const retryMs = backoff({
 export class BackupFailures {
   readonly #failures = new Map<ClusterId, Failure>();
 
-  note(cluster: RunningCluster, error: unknown): void {
+  /** @param wasForeseen whether `foreseeDoubt` knew the reason when the backup was refused */
+  note(cluster: RunningCluster, error: unknown, { wasForeseen = false } = {}): void {
     const count = this.#failures.get(cluster.id)?.count ?? 0;
     const message = isKeyspanError(error) ? error.message : 'See `keyspan logs`.';
-    const reason = foreseeDoubt(cluster) ? undefined : `the last one failed. ${message}`;
+    const isKnown = wasForeseen || foreseeDoubt(cluster) !== undefined;
+    const reason = isKnown ? undefined : `the last one failed. ${message}`;
     this.#failures.set(cluster.id, {
       count: count + 1,
       retryAt: deadlineIn(retryMs(count)),
