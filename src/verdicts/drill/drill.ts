@@ -63,11 +63,12 @@ async function collectReport(drill: Drill): Promise<DrillReport> {
 
   const schedule = scheduleRuns(drill, normal);
   const places = schedule.failures.map(({ failure }) => failure);
-  const coverage = new Coverage(places, normal, drill);
-  const report = { ...startReport(drill, normal), ...coverage.report };
+  const report = startReport(drill, normal);
   const obstacle = findObstacle(drill, normal, schedule);
-  if (obstacle) return { ...report, stopped: obstacle };
+  // the options may be the obstacle, so they exclude no place
+  if (obstacle) return { ...report, ...new Coverage(places, normal).report, stopped: obstacle };
 
+  const coverage = new Coverage(places, normal, drill);
   const collector = new RowCollector({ ...drill, isAccepted }, normal, schedule, coverage);
   await collector.collect();
   const { stopped, isPartial, varyingWork } = collector;

@@ -16,7 +16,7 @@ test.each([
   '%s passes with short pages',
   async (script, options) => {
     using directory = new RunDirectory('drill');
-    const words = `--only short-pages --timeout 900 ${options}`.split(' ');
+    const words = `--all --only short-pages --timeout 900 ${options}`.split(' ');
     const command = ['sh', '-ec', 'cd "$(mktemp -d)"; bash "$0"', packageFile(`docs/${script}`)];
     const env = { POLL: '0.2', PATH: `${await awsCli()}:${withoutNpm().PATH}` };
     const { code, stdout } = await directory.run([...words, '--', ...command], env);
