@@ -79,7 +79,7 @@ test('a drill repeats it, and PKCS #11 programs reach it by the inherited socket
   const script = `${UP} --token a:1234
     pkcs11-tool --module $KEYSPAN_PKCS11_MODULE --token-label a -p 1234 --generate-random 1 >&2`;
   const { stdout } = await runScript('drill --only session-lost,login-lost', SEED, script);
-  expect(stdout.match(/C_GenerateRandom in pkcs11-tool +FAILED/g), stdout).toHaveLength(2);
+  expect(stdout.match(/FAILED .* C_GenerateRandom in pkcs11-tool$/gm), stdout).toHaveLength(2);
 });
 
 test('up with other settings keeps the inherited credentials, and gets its HSMs', async () => {

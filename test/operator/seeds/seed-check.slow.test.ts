@@ -73,13 +73,13 @@ test('a corrected seed ends its finding, and each policy has one of its own', as
     return JSON.stringify({ accounts: { '123456789012': { roles } } });
   };
   const broken = 'arn:aws:kms:${region}:*:*';
-  const script = `${ENCRYPT}; keyspan report 2>&1 | grep -o 'AWS check: . finding'
+  const script = `${ENCRYPT}; keyspan report --json | grep -c '"rule": "template-placeholder"'
     echo '${withResources('*', '*')}' > seed.json; keyspan up --seed seed.json 2> /dev/null >&2
     keyspan report --reset > /dev/null 2>&1 || true; ${ENCRYPT}; keyspan report > /dev/null`;
   const seed = { ...JSON.parse(withResources(broken, broken)), keys: [{ aliases: ['app'] }] };
   expect(await runScript('run', seed, script)).toMatchObject({
     code: 0,
-    stdout: 'AWS check: 2 finding\n',
+    stdout: '2\n',
   });
 });
 
