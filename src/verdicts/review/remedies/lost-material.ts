@@ -151,7 +151,9 @@ function describeBackup(given: Case, sources: Sources): string {
   if (candidates.length === 1) return `${need}. ${names.join()} may have it.${limit}`;
   if (candidates.length > names.length) names.push(`and ${candidates.length - names.length} more`);
   const store = findOwnStore(given)?.CustomKeyStoreId;
-  const look = store ? ` In Keyspan, keyspan key-store show ${store} looks inside them.` : '';
+  const look = store
+    ? ` In Keyspan, ${sh`keyspan key-store show ${store}`} looks inside them.`
+    : '';
   return (
     `${need}, and no output shows when that ended. The candidates are, in order: ` +
     `${names.join(', ')}.${limit}${look}`
